@@ -45,6 +45,48 @@ const ARROWS: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "canary-config",
+        &[
+            "canary-alerts",
+            "canary-api",
+            "canary-core",
+            "canary-delivery",
+            "canary-history",
+            "canary-insight",
+            "canary-mesh-file",
+            "canary-net",
+            "canary-node",
+        ],
+    ),
+    (
+        "canary-client",
+        &[
+            "canary-api",
+            "canary-config",
+            "canary-core",
+            "canary-insight",
+            "canary-net",
+            "canary-queries",
+        ],
+    ),
+    (
+        "canary-daemon",
+        &[
+            "canary-alerts",
+            "canary-api",
+            "canary-client",
+            "canary-config",
+            "canary-core",
+            "canary-delivery",
+            "canary-history",
+            "canary-insight",
+            "canary-mesh-file",
+            "canary-net",
+            "canary-node",
+            "canary-queries",
+        ],
+    ),
+    (
         "canary-sim",
         &[
             "canary-alerts",
@@ -69,6 +111,9 @@ const ARROWS: &[(&str, &[&str])] = &[
             "canary-queries",
             "canary-delivery",
             "canary-api",
+            "canary-config",
+            "canary-client",
+            "canary-daemon",
         ],
     ),
     ("xtask", &[]),
@@ -129,7 +174,7 @@ const BANS: &[(&str, &str, &str, &str)] = &[
         "/wording",
         "decisions read the fields of an incident, and not its sentences",
     ),
-    ("crates/api/src", "canary_node::", "", "node and api meet in bot"),
+    ("crates/api/src", "canary_node::", "", "node and api meet in the daemon"),
     ("crates", "process::exit", "", "only main ends the process"),
 ];
 

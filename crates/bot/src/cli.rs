@@ -28,6 +28,13 @@ use std::io::{self, Write as _};
 use std::process::ExitCode;
 use std::time::Duration;
 
+use canary_client::local_bot::Access;
+use canary_client::{AskError, local_bot};
+use canary_config::sources::SettingError;
+use canary_config::{Settings, flags};
+use canary_daemon::cluster::hook;
+use canary_daemon::log;
+use canary_net::url::query;
 use clap::ArgMatches;
 
 use crate::cli::args::command;
@@ -35,8 +42,6 @@ use crate::cli::invocation::{
     FAILED, UNHEALTHY, UNKNOWN, USAGE, author, chosen, columns, drive, form, node_name, print,
     refuse, request, room, server,
 };
-use crate::client::local_bot::Access;
-use crate::client::{AskError, local_bot};
 use crate::command::demo::Demo;
 use crate::command::doctor::FindingWriter;
 use crate::command::error::RunError;
@@ -47,15 +52,10 @@ use crate::command::setup::entries::Edit;
 use crate::command::setup::{uncopied_files, with_service_variables};
 use crate::command::status::Status;
 use crate::command::{assets, config, credentials, demo, top};
-use crate::daemon::cluster::hook;
-use crate::daemon::log;
 use crate::render::matrix::Grid;
 use crate::render::service_check::Services;
 use crate::render::short_names::folded;
-use crate::settings::sources::SettingError;
-use crate::settings::{Settings, flags};
 use crate::text::escaped;
-use crate::url::query;
 
 /// The liveness probe of the chart for an API with TLS. The 0.5.0 chart spells it this way.
 const LIVENESS: [&str; 3] = ["check", "--help", "--liveness"];

@@ -7,6 +7,10 @@ pub mod monitor;
 use std::path::Path;
 use std::str::FromStr;
 
+pub use canary_api::fuzz::accept;
+use canary_config::Settings;
+use canary_config::flags::Key;
+use canary_config::sources::Sources;
 use canary_core::reach::{Rule, RuleKind};
 use canary_core::{Config, Labels, NodeName, Target, Wall, stable_hash};
 use canary_history::{MAGIC, Minute, Wanted, packed, when};
@@ -14,13 +18,7 @@ use canary_net::tls::{ClientAuth, Material, Materials, Mode};
 use canary_net::token::Verdict;
 use canary_net::{Token, Tokens};
 use canary_node::Seed;
-
-pub use canary_api::fuzz::accept;
 pub use canary_node::fuzz::{check_response, fast_probe, mesh_message};
-
-use crate::settings::Settings;
-use crate::settings::flags::Key;
-use crate::settings::sources::Sources;
 
 /// A function that reads untrusted bytes.
 pub type Take = fn(&[u8]);

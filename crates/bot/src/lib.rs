@@ -2,23 +2,19 @@
 
 #[doc(hidden)]
 pub mod cli;
-mod client;
 mod command;
-mod daemon;
 #[doc(hidden)]
 pub mod fuzz;
 mod render;
-mod settings;
 mod text;
-mod url;
 
 pub use canary_api::{Content, HistoryConfig};
 pub use canary_core::{
     Attempt, Config, Failure, MemberView, NodeName, Pair, Record, Snapshot, Target, Timing,
 };
+pub use canary_daemon::api_source::serve_api;
 pub use canary_net::{Guard, Live, Token, Tokens};
 pub use canary_node::{Bot, Builder, Reader, Seed, StartError};
-pub use daemon::api_source::serve_api;
 
 /// The certificates that a bot presents, and those that it trusts.
 pub mod tls {

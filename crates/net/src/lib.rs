@@ -38,7 +38,12 @@ mod takeover;
 pub mod tls;
 pub mod token;
 mod unread;
+pub mod url;
 mod write_timeout;
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 
 pub use accept::{
     Accepted, Answered, Limits, Peer, PortTls, Service, Stats, TokenProven, Unencrypted, service,
@@ -47,6 +52,7 @@ pub use alarm::Alarm;
 pub use calls::refused_call;
 pub use failures::Failures;
 pub use http_stream::{COALESCED_BYTES_MAX, FirstError, HttpStream};
+pub use ipnet::IpNet;
 pub use listener::{Door, bind, bind_absent};
 pub use live::Live;
 pub use lock::lock;
@@ -58,12 +64,6 @@ pub use shortcut::{SHORTCUT_BYTES_MAX, Shortcut};
 pub use switch::{Preamble, Switch};
 pub use takeover::{BeforeHttp, Taken, Takeover};
 pub use token::{Token, TokenError, Tokens};
-
-use std::pin::Pin;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64};
-
-pub use ipnet::IpNet;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::task::JoinHandle;
 

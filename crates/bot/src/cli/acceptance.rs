@@ -4,12 +4,12 @@ use std::io::Write as _;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
+use canary_client::AskError;
+use canary_client::local_bot::Access;
 use clap::ArgMatches;
 use serde_json::json;
 
 use crate::cli::invocation::{NOT_ACCEPTED, print, request, room, server};
-use crate::client::AskError;
-use crate::client::local_bot::Access;
 use crate::command::acceptance::{details, missing};
 use crate::command::error::RunError;
 use crate::command::status::Status;

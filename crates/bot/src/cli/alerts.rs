@@ -3,6 +3,8 @@
 use std::io::{self, Write};
 use std::process::ExitCode;
 
+use canary_client::Reply;
+use canary_client::local_bot::Access;
 use canary_insight::Effect;
 use canary_queries::json::{
     AlertMessage, Alerts, FailedDelivery, OpenAlert, ReceiverAlerts, UnsentAlert,
@@ -11,8 +13,6 @@ use clap::{ArgMatches, Command};
 
 use super::invocation::{form, print, request, room, server};
 use super::shared_args::{form_args, server_args};
-use crate::client::Reply;
-use crate::client::local_bot::Access;
 use crate::command::error::RunError;
 use crate::command::list::{Form, List, or_dash};
 use crate::text::{escaped, printable};

@@ -1,5 +1,6 @@
 //! The commands and their arguments, as the help shows them.
 
+use canary_config::{flags, time};
 use canary_net::origin::{Origin, OriginError};
 use clap::builder::PossibleValuesParser;
 use clap::{Arg, Command, value_parser};
@@ -12,7 +13,6 @@ use crate::cli::{history, incidents, mesh_file, pulse, reach, setup, silences, t
 use crate::command::demo::BOTS_MAX;
 use crate::command::{assets, demo};
 use crate::render::matrix::{METRIC_ALIASES, METRICS};
-use crate::settings::{flags, time};
 
 const PAIRS_COLUMNS: &str = "TOTAL is the time to connect and get a response, and REQUEST is the \
     response time alone. FAILURES is the share of the last 64 probes that failed, and AGE is the \

@@ -1,10 +1,9 @@
 //! Completion scripts for shells.
 
+use canary_config::flags::Key;
 use clap::builder::PossibleValuesParser;
 use clap::{Command, ValueHint};
 use clap_complete::Shell;
-
-use crate::settings::flags::Key;
 
 /// The help uses this value name for the name of a node. The script asks a bot for all names.
 const NODE: &str = "NODE";

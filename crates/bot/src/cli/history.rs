@@ -3,19 +3,19 @@
 use std::io::{self, Write as _};
 use std::process::ExitCode;
 
+use canary_client::Client;
+use canary_client::local_bot::Access;
 use canary_history::Answer;
+use canary_net::url::{encoded, query};
 use canary_queries::json::Verdict;
 use clap::{Arg, ArgMatches, Command};
 
 use crate::cli::invocation::{UNHEALTHY, UNKNOWN, chosen, node_name, print, request, room, server};
 use crate::cli::shared_args::{network_args, option, pair, server_args, switch, with_help};
-use crate::client::Client;
-use crate::client::local_bot::Access;
 use crate::command::error::RunError;
 use crate::command::history::PairPast;
 use crate::command::report::{Report, printable_report};
 use crate::text::printable;
-use crate::url::{encoded, query};
 
 pub(super) fn commands() -> Vec<Command> {
     vec![history(), report(), export(), marking()]

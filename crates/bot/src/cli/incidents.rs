@@ -3,16 +3,16 @@
 use std::io::Write as _;
 use std::process::ExitCode;
 
+use canary_client::local_bot::Access;
+use canary_daemon::log;
 use clap::{ArgMatches, Command};
 
 use crate::cli::history::period;
 use crate::cli::invocation::{chosen, form, print, request, room, server};
 use crate::cli::shared_args::{form_args, network_args, option};
-use crate::client::local_bot::Access;
 use crate::command::error::RunError;
 use crate::command::incidents::IncidentList;
 use crate::command::list::Form;
-use crate::daemon::log;
 
 pub(super) fn command() -> Command {
     let state = option("state", "STATE", "Only show incidents in this state");

@@ -5,16 +5,16 @@ use std::io::{self, Write as _};
 use std::pin::Pin;
 use std::process::ExitCode;
 
+use canary_client::local_bot::{self, Access};
+use canary_client::{AskError, Client};
+use canary_config::sources::SettingError;
+use canary_daemon::error::DaemonError;
+use canary_daemon::log;
 use canary_net::tls::Material;
 use clap::ArgMatches;
 
-use crate::client::local_bot::{self, Access};
-use crate::client::{AskError, Client};
 use crate::command::error::RunError;
 use crate::command::list::Form;
-use crate::daemon::error::DaemonError;
-use crate::daemon::log;
-use crate::settings::sources::SettingError;
 
 pub(super) const FAILED: u8 = 1;
 pub(super) const USAGE: u8 = 2;

@@ -4,11 +4,11 @@ use std::ffi::OsString;
 use std::io::{self, Write as _};
 use std::process::ExitCode;
 
+use canary_daemon::log;
 use clap::Command;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 
 use crate::cli::args;
-use crate::daemon::log;
 
 /// Prints the result of the argument parser. Help and version go to stdout. Anything else is a
 /// usage error in one line, like all other errors. It is JSON if the log `is_json`. A closed pipe
@@ -25,7 +25,7 @@ pub(crate) fn answer(error: &clap::Error, is_json: bool, usage: u8) -> ExitCode 
     for kind in [ContextKind::InvalidArg, ContextKind::InvalidValue, ContextKind::InvalidSubcommand]
     {
         if let Some(ContextValue::String(given)) = error.get(kind).filter(|_| text.contains('@')) {
-            text = text.replace(given, &crate::settings::shown(given));
+            text = text.replace(given, &canary_config::shown(given));
         }
     }
     let _ = match text.strip_prefix("error: ").map(in_one_line) {

@@ -5,20 +5,20 @@ use std::io::{self, IsTerminal as _, Write as _};
 use std::process::ExitCode;
 use std::time::Duration;
 
+use canary_client::local_bot::Access;
+use canary_config::sources::SettingError;
+use canary_config::tables::{Variables, schema};
+use canary_config::{mesh_file, time};
+use canary_daemon::log;
 use canary_queries::json::{MeshFile, Revision};
 use clap::{Arg, ArgMatches, Command};
 use serde::Deserialize as _;
 
 use super::invocation::{FAILED, NOT_ACCEPTED, author, chosen, print, refuse, request, server};
 use super::shared_args::{option, server_args, switch};
-use crate::client::local_bot::Access;
 use crate::command::apply::{self, Proposal};
 use crate::command::error::RunError;
 use crate::command::{admin_key, credentials};
-use crate::daemon::log;
-use crate::settings::sources::SettingError;
-use crate::settings::tables::{Variables, schema};
-use crate::settings::{mesh_file, time};
 use crate::text::{escaped, printable};
 
 /// A bot validates the whole file before it responds.

@@ -5,7 +5,14 @@ use std::net::{IpAddr, SocketAddr};
 use std::process::ExitCode;
 use std::time::Duration;
 
+use canary_client::local_bot::{self, Access};
+use canary_client::{AskError, read_token};
+use canary_config::own_address;
+use canary_config::sources::SettingError;
+use canary_config::tokens::{Purpose, TokenSource};
 use canary_core::Target;
+use canary_daemon::log;
+use canary_daemon::secrets::SecretsError;
 use canary_net::Token;
 use canary_net::tls::{Material, Materials, Mode, PlainText, Set};
 use canary_node::Prober;
@@ -13,16 +20,9 @@ use clap::ArgMatches;
 
 use crate::cli::invocation::{FAILED, chosen, drive, refuse, request};
 use crate::cli::trial;
-use crate::client::local_bot::{self, Access};
-use crate::client::{AskError, read_token};
 use crate::command::error::RunError;
 use crate::command::list;
 use crate::command::probe::Ping;
-use crate::daemon::log;
-use crate::settings::own_address;
-use crate::settings::secrets::SecretsError;
-use crate::settings::sources::SettingError;
-use crate::settings::tokens::{Purpose, TokenSource};
 
 fn network(matches: &ArgMatches) -> Option<String> {
     chosen(matches, "network").map(|name| name.trim().to_ascii_lowercase())
@@ -119,8 +119,8 @@ fn targets(matches: &ArgMatches) -> Result<(Vec<Target>, bool), RunError> {
                  which node responded"
             ));
         }
-        crate::settings::target(address)
-            .map_err(|why| RunError::Target(crate::settings::shown(text).into_owned(), why))
+        canary_config::target(address)
+            .map_err(|why| RunError::Target(canary_config::shown(text).into_owned(), why))
     };
     let given = matches.get_many("target").into_iter().flatten();
     let targets: Vec<Target> = given.map(target).collect::<Result<_, _>>()?;

@@ -3,6 +3,8 @@
 use std::io::Write as _;
 use std::process::ExitCode;
 
+use canary_client::Reply;
+use canary_client::local_bot::Access;
 use canary_insight::format::count;
 use canary_queries::json::Pulse;
 use canary_queries::words::Fact;
@@ -11,8 +13,6 @@ use http::{Method, StatusCode};
 
 use crate::cli::invocation::{print, request, room, server};
 use crate::cli::shared_args::{network_args, switch};
-use crate::client::Reply;
-use crate::client::local_bot::Access;
 use crate::command::error::RunError;
 use crate::render::short_names::folded;
 use crate::text::{escaped, printable, time};

@@ -3,17 +3,17 @@
 use std::io::Write as _;
 use std::process::ExitCode;
 
+use canary_client::Reply;
+use canary_client::local_bot::Access;
+use canary_daemon::log;
 use canary_queries::json::Reach;
 use clap::{ArgMatches, Command};
 use serde_json::Value;
 
 use crate::cli::invocation::{UNKNOWN, node_name, print, request, room, server};
 use crate::cli::shared_args::{network_args, pair, switch};
-use crate::client::Reply;
-use crate::client::local_bot::Access;
 use crate::command::error::RunError;
 use crate::command::reach::{Decision, PATH, Suggestion, write_rules};
-use crate::daemon::log;
 use crate::render::short_names::folded;
 use crate::text::{escaped, rule_flag};
 

@@ -2,10 +2,10 @@
 
 #![allow(clippy::unwrap_used)]
 
+use canary_config::flags::FLAGS;
 use clap::{Arg, Command};
 
 use super::{args, help, shared_args};
-use crate::settings::flags::FLAGS;
 
 const INTRODUCTION: &str = "\
 # Commands

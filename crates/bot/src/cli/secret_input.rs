@@ -2,12 +2,12 @@
 
 use std::io::{self, IsTerminal as _, Read, Write as _};
 
+use canary_daemon::log;
 use canary_net::files::{self, NotText};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::termios::{LocalModes, OptionalActions, SpecialCodeIndex, tcgetattr, tcsetattr};
 
 use crate::command::setup::invitation::Invitation;
-use crate::daemon::log;
 
 /// Most bytes that are searched for a secret.
 const INPUT_BYTES_MAX: usize = 64 * 1024;

@@ -5,28 +5,28 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use canary_client::local_bot::{self, Access};
+use canary_client::{AskError, Client};
+use canary_config::Settings;
+use canary_config::changes::UNREADABLE_REMEDY;
+use canary_config::entries::{Entries, Merged};
+use canary_config::flags::Key;
+use canary_config::local::Local;
+use canary_config::sources::{Given, Origin, SettingError, Sources};
+use canary_daemon::log;
+use canary_daemon::secrets::Secrets;
 use canary_delivery::alerts::receiver::TestResult;
 use canary_delivery::alerts::trial::TEST_TIMEOUT;
 use canary_delivery::alerts::watchdog::Watchdog;
 use canary_delivery::alerts::{AlertReceiver, receivers_digest};
+use canary_net::url::query;
 use canary_queries::json::{AlertTest, ReceiverTest, Setup};
 use clap::ArgMatches;
 
 use super::invocation::{FAILED, chosen, drive, print, refuse, request, server};
-use crate::client::local_bot::{self, Access};
-use crate::client::{AskError, Client};
 use crate::command::error::RunError;
 use crate::command::setup::uncopied_files;
-use crate::daemon::log;
-use crate::settings::Settings;
-use crate::settings::changes::UNREADABLE_REMEDY;
-use crate::settings::entries::{Entries, Merged};
-use crate::settings::flags::Key;
-use crate::settings::local::Local;
-use crate::settings::secrets::Secrets;
-use crate::settings::sources::{Given, Origin, SettingError, Sources};
 use crate::text::printable;
-use crate::url::query;
 
 /// A test with one of these flags is not about the running bot.
 const RECEIVER_SETTINGS: [Key; 4] =

@@ -5,22 +5,22 @@ use std::fmt::Write as _;
 use std::io::{self, IsTerminal as _, Write as _};
 use std::process::ExitCode;
 
+use canary_client::local_bot::{API_CA, CONFIG, TOKEN};
+use canary_config::flags::{FLAGS, Flag, Key, ValueKind};
+use canary_config::sources::{Given, Origin, SettingError, of_command_line};
 use canary_core::Target;
+use canary_daemon::log;
 use clap::{Arg, ArgGroup, ArgMatches, Command};
 
 use crate::cli::invocation::{chosen, drive, print, room};
 use crate::cli::secret_input::{from_stdin, has_input, read};
 use crate::cli::shared_args::{option, switch};
-use crate::client::local_bot::{API_CA, CONFIG, TOKEN};
 use crate::command::admin_key;
 use crate::command::error::RunError;
 use crate::command::inspect::own_target;
 use crate::command::setup::entries::{Edit, List};
 use crate::command::setup::invitation::{Invitation, InvitationError, PREFIX};
 use crate::command::setup::{self, Done, MESH_TOKEN, SetupError, VARIABLE};
-use crate::daemon::log;
-use crate::settings::flags::{FLAGS, Flag, Key, ValueKind};
-use crate::settings::sources::{Given, Origin, SettingError, of_command_line};
 use crate::text::{rule_flag, shell_quoted};
 
 /// The settings that differ between hosts, that a host needs in order to join, or that all hosts
@@ -299,7 +299,7 @@ fn target(host: &str) -> Result<Target, SetupError> {
         Err(_) if host.contains(':') && !host.ends_with(']') => host.to_owned(),
         Err(_) => format!("{host}:{port}"),
     };
-    crate::settings::target(&with_port).map_err(|why| {
+    canary_config::target(&with_port).map_err(|why| {
         SetupError::Settings(vec![SettingError(format!("{host:?} is not a valid host: {why}"))])
     })
 }
@@ -343,8 +343,8 @@ fn report(Done { settings, written, entries, has_started, status, .. }: &Done) -
         );
     };
     let mut page =
-        crate::settings::api_address::Api::of(settings).url(match settings.api_listen.ip() {
-            any if any.is_unspecified() => crate::settings::own_address::address(&settings.seeds),
+        canary_config::api_address::Api::of(settings).url(match settings.api_listen.ip() {
+            any if any.is_unspecified() => canary_config::own_address::address(&settings.seeds),
             address => address,
         });
     let mut about_ca = String::new();

@@ -3,7 +3,10 @@
 use std::io::Write as _;
 use std::process::ExitCode;
 
+use canary_client::Reply;
+use canary_client::local_bot::Access;
 use canary_insight::silences::EVERYTHING;
+use canary_net::url::encoded;
 use canary_queries::json::{NewSilence, Silence, Silences};
 use clap::{Arg, ArgMatches, Command};
 use http::{Method, StatusCode};
@@ -11,12 +14,9 @@ use serde_json::json;
 
 use crate::cli::invocation::{author, chosen, form, print, request, room, server};
 use crate::cli::shared_args::{form_args, network_args, option, server_args, switch, with_help};
-use crate::client::Reply;
-use crate::client::local_bot::Access;
 use crate::command::error::RunError;
 use crate::command::list::{self, List};
 use crate::text::{escaped, printable};
-use crate::url::encoded;
 
 const PATH: &str = "/api/v2/silences";
 

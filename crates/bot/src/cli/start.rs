@@ -3,22 +3,22 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
+use canary_client::local_bot;
+use canary_config::changes::ConfigFiles;
+use canary_config::flags::Key;
+use canary_config::local::Local;
+use canary_config::sources::{SettingError, Sources};
+use canary_config::{Rejection, Settings, flags};
+use canary_daemon::error::DaemonError;
+use canary_daemon::{Ended, log, systemd};
 use clap::ArgMatches;
 use tokio::signal::unix::{SignalKind, signal};
 use tracing::Level;
 
 use super::invocation::{FAILED, NAME_TAKEN, USAGE, drive, refuse};
 use super::self_test;
-use crate::client::local_bot;
 use crate::command::error::RunError;
 use crate::command::setup::with_service_variables;
-use crate::daemon::error::DaemonError;
-use crate::daemon::{self, Ended, log, systemd};
-use crate::settings::changes::ConfigFiles;
-use crate::settings::flags::Key;
-use crate::settings::local::Local;
-use crate::settings::sources::{SettingError, Sources};
-use crate::settings::{Rejection, Settings, flags};
 
 /// The pause between two attempts while a temporary problem keeps the bot from starting.
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
@@ -104,7 +104,7 @@ fn run_with(settings: Settings, sources: &Sources) -> Result<ExitCode, RunError>
     let ended = {
         let _logs = log::start(settings.log).map_err(DaemonError::Thread)?;
         let local = Local::new(&settings, sources);
-        drive(async { Ok(daemon::run(settings, local, ConfigFiles::of(sources)).await?) })
+        drive(async { Ok(canary_daemon::run(settings, local, ConfigFiles::of(sources)).await?) })
     };
     match ended {
         Ok(Ended::Well) => Ok(ExitCode::SUCCESS),

@@ -3,16 +3,16 @@
 use std::io;
 use std::process::ExitCode;
 
+use canary_client::{AskError, local_bot};
+use canary_config::shown;
+use canary_config::sources::SettingError;
 use canary_net::tls::{Material, Materials, Mode};
 use canary_node::{CheckSetting, TlsUse, Trial};
 use clap::ArgMatches;
 
 use crate::cli::invocation::{FAILED, chosen, drive, refuse};
-use crate::client::{AskError, local_bot};
 use crate::command::error::RunError;
 use crate::command::trial;
-use crate::settings::sources::SettingError;
-use crate::settings::{self, shown};
 
 /// Whether an argument of `probe` is a check. A bot may be called `dns`, as in `dns:8081`.
 pub(super) fn is_check(text: &str) -> bool {
@@ -23,7 +23,7 @@ pub(super) fn is_check(text: &str) -> bool {
 pub(super) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let mut checks = Vec::new();
     for text in matches.get_many::<String>("target").into_iter().flatten() {
-        match settings::check(text).and_then(|check| check.review().map(|_| check)) {
+        match canary_config::check(text).and_then(|check| check.review().map(|_| check)) {
             Ok(check) => checks.push(check),
             Err(why) => {
                 return Ok(refuse(&[SettingError(format!("{:?} is invalid: {why}", shown(text)))]));

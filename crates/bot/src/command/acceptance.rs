@@ -1,9 +1,9 @@
 //! The acceptance test of a mesh: enough nodes are there, and all that is declared was measured.
 
+use canary_client::Client;
 use canary_insight::{Kind, format};
 use canary_queries::json::{Incident, Nodes, Pairs, RuleState};
 
-use crate::client::Client;
 use crate::command::reach::some_of;
 use crate::command::status::Status;
 

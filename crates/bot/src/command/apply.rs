@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use canary_client::{AskError, Client};
 use canary_core::MeshName;
 use canary_insight::format::{count, list_up_to};
 use canary_insight::rollout::Lag;
@@ -16,7 +17,6 @@ use canary_queries::json::{
 };
 use serde_json::{Value, json};
 
-use crate::client::{AskError, Client};
 use crate::text::printable;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);

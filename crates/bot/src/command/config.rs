@@ -2,6 +2,9 @@
 
 use std::fmt::Write as _;
 
+use canary_config::flags::{FLAGS, Flag, Key, ValueKind, with_headings};
+use canary_config::named_files::counted;
+use canary_config::sources::{Given, Sources};
 use canary_delivery::alerts::AlertReceiver;
 use canary_delivery::alerts::receiver_label;
 use canary_net::origin::has_login;
@@ -9,9 +12,6 @@ use canary_node::CheckSetting;
 use serde_json::json;
 
 use super::list::List;
-use crate::settings::flags::{FLAGS, Flag, Key, ValueKind, with_headings};
-use crate::settings::named_files::counted;
-use crate::settings::sources::{Given, Sources};
 
 /// The text that replaces a secret.
 const HIDDEN: &str = "(hidden)";
@@ -107,8 +107,9 @@ fn without_password(text: &str) -> String {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
+    use canary_config::flags::FlagValues;
+
     use super::*;
-    use crate::settings::flags::FlagValues;
 
     #[test]
     fn every_default_of_the_sample_is_a_value_that_the_file_may_have() {

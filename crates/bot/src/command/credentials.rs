@@ -146,7 +146,7 @@ fn is_host(name: &str) -> bool {
         .unwrap_or(name)
         .split('.')
         .all(|label| !label.is_empty() && label.chars().all(valid));
-    is_name && crate::settings::check_host(name).is_ok()
+    is_name && canary_config::check_host(name).is_ok()
 }
 
 fn date(params: &mut CertificateParams) {

@@ -9,6 +9,8 @@ use std::fmt;
 use std::io::{self, IsTerminal as _, Write};
 use std::time::{Duration, Instant};
 
+use canary_daemon::error::DaemonError;
+use canary_daemon::log;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 
@@ -19,8 +21,6 @@ use self::files::{Files, KEY_FILE, MESH_FILE, TOKEN_FILE};
 use self::services::Services;
 use crate::Token;
 use crate::command::error::RunError;
-use crate::daemon::error::DaemonError;
-use crate::daemon::log;
 use crate::render::matrix::Grid;
 use crate::text::shell_quoted;
 
@@ -53,7 +53,7 @@ pub(crate) struct Demo {
 pub(crate) async fn run(demo: Demo) -> Result<bool, RunError> {
     let mut terminate = signal(SignalKind::terminate()).map_err(DaemonError::Signal)?;
     let mut interrupt = signal(SignalKind::interrupt()).map_err(DaemonError::Signal)?;
-    crate::daemon::toggle_debug_by_signal()?;
+    canary_daemon::toggle_debug_by_signal()?;
     let services = Services::start().await.map_err(listen_error)?;
     let (api_token, mesh_token) = (new_token()?, new_token()?);
     let files = Files::create(&services, &api_token).map_err(RunError::Demo)?;

@@ -18,7 +18,11 @@ use std::io::{self, ErrorKind, Write};
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 
+use canary_client::{AskError, local_bot};
+use canary_config::sources::SettingError;
+use canary_config::{Join, Settings, own_address};
 use canary_core::{Failure, FailureDetail, Target};
+use canary_daemon::secrets::Secrets;
 use canary_insight::format;
 use canary_net::Guard;
 use canary_net::tls::Mode;
@@ -34,10 +38,6 @@ use super::inspect::{
 };
 use super::reach;
 use super::required::{Directions, Required};
-use crate::client::{AskError, local_bot};
-use crate::settings::secrets::Secrets;
-use crate::settings::sources::SettingError;
-use crate::settings::{Join, Settings, own_address};
 
 /// The most addresses of targets that are probed: a headless Service may have thousands.
 const ADDRESSES_MAX: usize = 64;
@@ -488,7 +488,8 @@ impl<W: Write> FindingWriter<'_, W> {
         let required = Required::of(settings);
         let mut pairs_known = known.len();
         for (check, key) in [("ways from here", "source"), ("ways back", "target")] {
-            let asked = format!("/api/v2/pairs?{key}={}&limit=10000", crate::url::encoded(name));
+            let asked =
+                format!("/api/v2/pairs?{key}={}&limit=10000", canary_net::url::encoded(name));
             let mut pairs = match server.get(&asked).await {
                 Ok(Pairs { pairs, .. }) => pairs,
                 Err(error) => {

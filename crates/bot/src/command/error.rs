@@ -7,11 +7,11 @@ use std::time::Duration;
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RunError {
     #[error(transparent)]
-    Daemon(#[from] crate::daemon::error::DaemonError),
+    Daemon(#[from] canary_daemon::error::DaemonError),
     #[error(transparent)]
     Start(#[from] crate::StartError),
     #[error(transparent)]
-    Secrets(#[from] crate::settings::secrets::SecretsError),
+    Secrets(#[from] canary_daemon::secrets::SecretsError),
     #[error(transparent)]
     Assets(#[from] crate::command::assets::AssetsError),
     #[error(transparent)]
@@ -19,7 +19,7 @@ pub(crate) enum RunError {
     #[error(transparent)]
     Setup(#[from] crate::command::setup::SetupError),
     #[error(transparent)]
-    Ask(#[from] crate::client::AskError),
+    Ask(#[from] canary_client::AskError),
     #[error(
         "this fault can take up to {} s from the start to show in the verdict; use a longer --for",
         needed.as_secs()
@@ -36,7 +36,8 @@ pub(crate) enum RunError {
 impl RunError {
     /// Whether the error is a mistake on the command line.
     pub(crate) fn is_usage(&self) -> bool {
-        use crate::client::AskError;
+        use canary_client::AskError;
+
         use crate::command::credentials::IssueError;
         if let Self::Setup(error) = self {
             return error.is_usage();

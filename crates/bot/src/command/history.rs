@@ -5,17 +5,17 @@ use std::ffi::OsString;
 use std::io::{self, Write};
 use std::time::Duration;
 
+use canary_client::{AskError, Client, Reply};
 use canary_core::Wall;
 use canary_history::{Answer, when};
 use canary_insight::format;
+use canary_net::url::query;
 use canary_queries::json::{NoticeableFault, PairHistory, PairOnNetwork, PastMeasured};
 use canary_queries::words::Fact;
 
-use crate::client::{AskError, Client, Reply};
 use crate::command::list::{meant, node_names};
 use crate::render::short_names::folded;
 use crate::text::{escaped, printable, time};
-use crate::url::query;
 
 /// The most changes, and the most incidents, that are listed. `--json` has all.
 const CHANGES_MAX: usize = 20;

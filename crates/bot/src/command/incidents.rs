@@ -1,11 +1,11 @@
 //! `canary-bot incidents`: open and recent incidents, one per line.
 
+use canary_client::{AskError, Client, Reply};
+use canary_net::url::query;
 use canary_queries::json::{Incident, Incidents};
 use canary_queries::words::{lasted, time};
 
-use crate::client::{AskError, Client, Reply};
 use crate::command::list::{List, entries};
-use crate::url::query;
 
 /// The period that is listed unless the user gives one.
 const DEFAULT_FROM: &str = "-24h";

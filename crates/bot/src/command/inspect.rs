@@ -4,11 +4,10 @@
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
+use canary_config::own_address::is_here;
+use canary_config::{Join, Settings};
 use canary_core::{Failure, FailureDetail, Target};
 use canary_queries::json::Nodes;
-
-use crate::settings::own_address::is_here;
-use crate::settings::{Join, Settings};
 
 /// The longest time to wait for the answer of a target, and for the addresses of a name.
 pub(super) const TARGET_TIMEOUT: Duration = Duration::from_secs(5);

@@ -3,8 +3,10 @@
 use std::collections::BTreeSet;
 use std::io::{self, Write};
 
+use canary_client::{AskError, Client, Reply};
 use canary_core::limits::{CHECK_INTERVAL, CHECK_LOSS_WINDOW};
 use canary_insight::format::{self, no_ping_reply};
+use canary_net::url::query;
 use canary_queries::json::{
     Check, CheckOnNode, Checks, Event, Events, Incidents, Measured, Node, Nodes, Pair, Pairs,
 };
@@ -13,10 +15,8 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use unicode_width::UnicodeWidthStr;
 
-use crate::client::{AskError, Client, Reply};
 use crate::render::short_names::{self, Names, folded};
 use crate::text::{escaped, or_unknown, printable, summary};
-use crate::url::query;
 
 /// How to write a list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,18 +3,18 @@
 
 use std::io::{self, Write};
 
+use canary_client::{AskError, Client, Reply};
 use canary_core::reach::Rule;
 use canary_core::{Labels, NodeName};
 use canary_insight::format;
 use canary_insight::reach::{LabelledNode, suggest};
+use canary_net::url::query;
 use canary_queries::json::{Column, Matrix, PairRules, Reach, RulesState};
 use serde_json::{Value, json};
 
-use crate::client::{AskError, Client, Reply};
 use crate::command::list::{Form, List, meant, node_names};
 use crate::render::short_names::folded;
 use crate::text::printable;
-use crate::url::query;
 
 pub(crate) const PATH: &str = "/api/v2/reach";
 /// More names would hide the other notes.

@@ -2,17 +2,17 @@
 
 use std::io::{self, IsTerminal as _, Write};
 
+use canary_client::{AskError, Client, Reply};
 use canary_insight::format;
+use canary_net::url::query;
 use canary_queries::json::{NetworkReport, ReportProgress};
 use canary_queries::words::ReportWords;
 use serde::Deserialize as _;
 use serde_json::Value;
 
-use crate::client::{AskError, Client, Reply};
 use crate::command::list::{meant, node_names};
 use crate::render::short_names::folded;
 use crate::text::{escaped, printable};
-use crate::url::query;
 
 const PATH: &str = "/api/v2/report";
 

@@ -1,12 +1,12 @@
 //! The required directions between this host and other nodes, for commands that test them.
 
+use canary_config::Settings;
 use canary_core::reach::{Rule, RuleKind, Rules};
 use canary_core::{Incarnation, Instance, Labels, Record, Target};
 use canary_node::{Prober, WayBack};
 use canary_queries::json::Node;
 
 use crate::command::inspect::own_target;
-use crate::settings::Settings;
 
 /// Adds the rules of the mesh file, as the first of these bots that responds has them.
 pub(super) async fn with_mesh_rules(

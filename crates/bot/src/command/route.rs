@@ -2,15 +2,15 @@
 
 use std::io::{self, Write};
 
+use canary_client::{AskError, Client, Reply};
 use canary_insight::format;
+use canary_net::url::query;
 use canary_queries::json::{Checks, NodeRoute, RouteHop, RouteTrace};
 use unicode_width::UnicodeWidthStr as _;
 
-use crate::client::{AskError, Client, Reply};
 use crate::command::list::{meant, node_names};
 use crate::render::short_names::folded;
 use crate::text::{escaped, or_unknown, printable, time};
-use crate::url::query;
 
 /// The spaces between two columns.
 const GAP: usize = 2;

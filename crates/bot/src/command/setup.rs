@@ -19,7 +19,17 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use aws_lc_rs::digest::{Context, SHA256};
+use canary_client::local_bot::{self, Access};
+use canary_client::{AskError, Client};
+use canary_config::Settings;
+use canary_config::api_address::Api;
+use canary_config::flags::Flag;
+use canary_config::sources::Given;
+use canary_config::tokens::{Purpose, TokenSource};
 use canary_core::{Failure, Target};
+use canary_daemon::error::DaemonError;
+use canary_daemon::secrets::Secrets;
+use canary_daemon::{described, log};
 use canary_net::Guard;
 use canary_node::{Prober, Unmeasured, WayBack};
 use canary_queries::json::Setup;
@@ -33,19 +43,9 @@ use self::plan::Plan;
 pub(crate) use self::plan::{MESH_TOKEN, edited, is_set_up, uncopied_files};
 use self::service::Service;
 pub(crate) use self::service::{is_service_down, with_service_variables};
-use crate::client::local_bot::{self, Access};
-use crate::client::{AskError, Client};
 use crate::command::inspect::{is_own_target, local, own_target, remedy, resolved};
 use crate::command::required::{Directions, Required, with_mesh_rules};
 use crate::command::status::Status;
-use crate::daemon::error::DaemonError;
-use crate::daemon::{described, log};
-use crate::settings::Settings;
-use crate::settings::api_address::Api;
-use crate::settings::flags::Flag;
-use crate::settings::secrets::Secrets;
-use crate::settings::sources::Given;
-use crate::settings::tokens::{Purpose, TokenSource};
 use crate::text::printable;
 
 /// The variable that may hold the invitation.

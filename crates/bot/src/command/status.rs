@@ -4,6 +4,9 @@ use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::time::Duration;
 
+use canary_client::{AskError, Client, Reply};
+use canary_daemon::log;
+use canary_net::url::query;
 use canary_queries::json::{
     Break, Gone, Incident, Incidents, NodeCounts, PairCounts, Pulse, RuleState, Silence, Silences,
     Verdict,
@@ -11,14 +14,11 @@ use canary_queries::json::{
 use ratatui::crossterm::style::{Color, Stylize as _};
 use serde_json::Value;
 
-use crate::client::{AskError, Client, Reply};
-use crate::daemon::log;
 use crate::render::path_counts;
 use crate::render::short_names::folded;
 use crate::text::{
     counts, escaped, evidence_beside, has_break, printable, quotes_headline, summary_beside, time,
 };
-use crate::url::query;
 
 /// The most nodes in the state `left` that are listed.
 const LEFT_MAX: usize = 5;

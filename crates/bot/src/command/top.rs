@@ -6,19 +6,19 @@ use std::io::{self, Write as _};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use canary_client::{AskError, Client};
+use canary_net::url::query;
 use canary_queries::json::Incidents;
 use ratatui::crossterm::event::{self, Event};
+use screen::{KeyAction, Loaded, Screen};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
-use crate::client::{AskError, Client};
 use crate::command::error::RunError;
 use crate::command::status::Status;
 use crate::render::matrix::Grid;
 use crate::render::service_check::Services;
 use crate::text::escaped;
-use crate::url::query;
-use screen::{KeyAction, Loaded, Screen};
 
 /// How often the bot is asked. A larger matrix costs it more.
 fn refresh(nodes: usize) -> Duration {

@@ -5,14 +5,14 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use canary_client::{AskError, Client};
 use canary_core::{Attempt, Failure, NodeName, Snapshot, State};
 use canary_insight::format;
+use canary_net::url::query;
 use canary_queries::json::{Matrix, Row};
 
-use crate::client::{AskError, Client};
 use crate::render::short_names::{Names, at_left, at_right};
 use crate::text::{printable, time};
-use crate::url::query;
 
 /// The metrics that a matrix can show.
 pub(crate) const METRICS: [&str; 5] = ["total", "request", "jitter", "loss", "packets"];

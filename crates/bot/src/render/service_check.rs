@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use canary_client::{AskError, Client};
 use canary_queries::json::{CheckCounts, Checks, Verdict};
 
-use crate::client::{AskError, Client};
 use crate::render::matrix::{Cell, Grid};
 use crate::render::short_names::{Names, at_left, folded};
 use crate::text::{or_unknown, printable};

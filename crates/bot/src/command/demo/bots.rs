@@ -6,7 +6,16 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use canary_api::MeshFileSource;
+use canary_config::Settings;
+use canary_config::local::Local;
+use canary_config::sources::Sources;
 use canary_core::Target;
+use canary_daemon::api_source::{self, Configured};
+use canary_daemon::configuration::{Configuration, Running};
+use canary_daemon::diagnosis::{Explained, explain};
+use canary_daemon::error::DaemonError;
+use canary_daemon::secrets::{Receivers, Secrets};
+use canary_daemon::setup::Reviews;
 use canary_mesh_file::PublicKey;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
@@ -15,15 +24,6 @@ use tokio_util::sync::CancellationToken;
 use super::fault::{self, Fault, Way};
 use super::{NAMES, REDRAW};
 use crate::command::error::RunError;
-use crate::daemon::api_source::{self, Configured};
-use crate::daemon::configuration::{Configuration, Running};
-use crate::daemon::diagnosis::{Explained, explain};
-use crate::daemon::error::DaemonError;
-use crate::daemon::setup::Reviews;
-use crate::settings::Settings;
-use crate::settings::local::Local;
-use crate::settings::secrets::{Receivers, Secrets};
-use crate::settings::sources::Sources;
 use crate::{Bot, Content, Guard, Live, Seed, Token, Tokens};
 
 /// What all bots of a demonstration have in common.

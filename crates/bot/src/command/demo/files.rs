@@ -4,14 +4,14 @@ use std::fs::{self, DirBuilder};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::PathBuf;
 
+use canary_config::mesh_file;
+use canary_config::tables::Variables;
 use canary_core::MeshName;
 use canary_mesh_file::{AdminKey, Header, Revision};
 
 use super::services::Services;
 use crate::Token;
 use crate::command::admin_key;
-use crate::settings::mesh_file;
-use crate::settings::tables::Variables;
 
 pub(super) const MESH_FILE: &str = "mesh.toml";
 pub(super) const KEY_FILE: &str = "admin-key";

@@ -2,8 +2,9 @@
 
 use std::io::{self, Write};
 
+use canary_daemon::cluster::{BlindSpot, blind_spots};
+
 use super::FindingWriter;
-use crate::daemon::cluster::{BlindSpot, blind_spots};
 
 impl<W: Write> FindingWriter<'_, W> {
     /// An installation may have few permissions on purpose, so these are only notes.

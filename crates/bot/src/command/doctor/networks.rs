@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 use std::net::IpAddr;
 
+use canary_client::Client;
 use canary_net::IpNet;
 use canary_queries::json::{Network, Node, Nodes, Verdict};
 
 use super::{FindingWriter, Severity};
-use crate::client::Client;
 
 impl<W: Write> FindingWriter<'_, W> {
     pub(super) async fn about_networks(&mut self, server: &Client) -> io::Result<()> {

@@ -4,11 +4,11 @@ use std::io::{self, Write};
 use std::ops::RangeInclusive;
 use std::path::Path;
 
+use canary_client::local_bot;
+use canary_config::Settings;
 use canary_node::CheckSetting;
 
 use super::FindingWriter;
-use crate::client::local_bot;
-use crate::settings::Settings;
 
 /// The groups that may open the socket. It also decides for IPv6.
 const SYSCTL: &str = "/proc/sys/net/ipv4/ping_group_range";

@@ -3,12 +3,12 @@
 use std::io::{self, Write};
 use std::time::Duration;
 
+use canary_config::Settings;
 use canary_core::{Target, TraceEnd};
 use canary_node::{Prober, TraceError};
 
 use super::FindingWriter;
 use crate::command::inspect::is_own_target;
-use crate::settings::Settings;
 
 /// How long each router may take to answer.
 const PATIENCE: Duration = Duration::from_millis(500);

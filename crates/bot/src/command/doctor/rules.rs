@@ -2,16 +2,16 @@
 
 use std::io::{self, Write};
 
+use canary_client::local_bot;
+use canary_config::Settings;
 use canary_core::Target;
 use canary_net::Guard;
 use canary_node::{Prober, Seed};
 use canary_queries::json::{Node, Nodes, RulesState};
 
 use super::{FindingWriter, Severity, TARGET_TIMEOUT};
-use crate::client::local_bot;
 use crate::command::inspect::{Runs, local, resolved};
 use crate::command::required::{Required, with_mesh_rules};
-use crate::settings::Settings;
 
 /// The settings with the rules of the mesh file, from the bot on this host or else from a join
 /// target.

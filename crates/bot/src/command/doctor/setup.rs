@@ -2,11 +2,11 @@
 
 use std::io::{self, Write};
 
+use canary_client::Client;
+use canary_config::changes::UNREADABLE_REMEDY;
 use canary_queries::json::{Alerts, Setup, Verdict, WatchdogCalls};
 
 use super::{FindingWriter, Severity};
-use crate::client::Client;
-use crate::settings::changes::UNREADABLE_REMEDY;
 
 impl<W: Write> FindingWriter<'_, W> {
     pub(super) async fn about_setup(&mut self, server: &Client) -> io::Result<()> {

@@ -2,14 +2,14 @@
 
 use std::io::Write;
 
+use canary_config::Settings;
+use canary_daemon::described;
 use canary_net::Guard;
 use canary_node::WayBack;
 
 use super::{Answering, FindingWriter, LINES_MAX, NOT_REQUIRED};
 use crate::command::error::RunError;
 use crate::command::inspect::Way;
-use crate::daemon::described;
-use crate::settings::Settings;
 
 impl<W: Write> FindingWriter<'_, W> {
     /// Asks nodes that answer here to connect to this host, if they must reach it. No bot runs on it.

@@ -2,15 +2,15 @@
 
 use std::path::{Path, PathBuf};
 
+use canary_client::local_bot::API_CA;
+use canary_config::sources::SettingError;
+use canary_config::tokens::TokenSource;
 use canary_net::Token;
 use canary_net::tls::ApiAuthority;
 
 use super::changes::{PRIVATE, PUBLIC};
 use super::error::SetupError;
 use super::invitation::Invitation;
-use crate::client::local_bot::API_CA;
-use crate::settings::sources::SettingError;
-use crate::settings::tokens::TokenSource;
 
 /// The CA's secret has its own file, so that rotating the mesh token doesn't change it.
 pub(super) const API_CA_KEY: &str = "/etc/canary-bot/api-ca-key";

@@ -1,13 +1,13 @@
 //! The settings that are lists: checks, receivers and rules.
 
+use canary_config::flags::Key;
+use canary_config::sources::{SettingError, Sources};
 use canary_core::ServiceCheck;
 use canary_core::reach::{Rule, RuleKind};
 use canary_delivery::alerts::AlertReceiver;
 use canary_delivery::alerts::{receiver_label, receiver_name};
 use canary_node::CheckSetting;
 
-use crate::settings::flags::Key;
-use crate::settings::sources::{SettingError, Sources};
 use crate::text::printable;
 
 /// One such setting.

@@ -4,12 +4,12 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
+use canary_config::sources::SettingError;
+use canary_daemon::error::DaemonError;
+use canary_daemon::secrets::SecretsError;
 use canary_net::tls::SHARED_TOKEN_LENGTH_MIN;
 
 use super::invitation::InvitationError;
-use crate::daemon::error::DaemonError;
-use crate::settings::secrets::SecretsError;
-use crate::settings::sources::SettingError;
 
 /// Why `init`, `join` or a step of a rotation failed. The host is then as it was before, unless the error says otherwise.
 #[derive(Debug, thiserror::Error)]

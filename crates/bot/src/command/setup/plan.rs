@@ -4,6 +4,16 @@ use std::collections::BTreeSet;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
+use canary_client::local_bot::{CONFIG, TOKEN};
+use canary_config::flags::{FLAGS, Flag, FlagValues, Key, ValueKind};
+use canary_config::named_files::{self, NamedFiles, counted};
+use canary_config::sources::environment::{ADDED_CHECKS, variable_value, with_variable};
+use canary_config::sources::{
+    Given, Origin, SettingError, Sources, file, variables_beside, written_beside,
+};
+use canary_config::tokens::{Purpose, TokenSource};
+use canary_config::{Settings, own_address};
+use canary_daemon::log;
 use canary_mesh_file::PublicKey;
 use canary_net::Token;
 
@@ -13,17 +23,7 @@ use super::entries::{Edit, List, difference};
 use super::error::SetupError;
 use super::invitation::Invitation;
 use super::{receiver_secrets, service};
-use crate::client::local_bot::{CONFIG, TOKEN};
 use crate::command::admin_key;
-use crate::daemon::log;
-use crate::settings::flags::{FLAGS, Flag, FlagValues, Key, ValueKind};
-use crate::settings::named_files::{self, NamedFiles, counted};
-use crate::settings::sources::environment::{ADDED_CHECKS, variable_value, with_variable};
-use crate::settings::sources::{
-    Given, Origin, SettingError, Sources, file, variables_beside, written_beside,
-};
-use crate::settings::tokens::{Purpose, TokenSource};
-use crate::settings::{Settings, own_address};
 
 pub(crate) const MESH_TOKEN: &str = "/etc/canary-bot/mesh-token";
 const OPERATOR_TOKEN: &str = "/etc/canary-bot/operator-token";

@@ -3,9 +3,9 @@
 //! A setting such as `alert-token-file` belongs to the first URL of another setting. If that URL moves
 //! or goes away, the next one must not inherit the secret.
 
-use crate::settings::flags::{Flag, Key};
-use crate::settings::named_files::counted;
-use crate::settings::sources::{Given, Origin, SettingError, Sources};
+use canary_config::flags::{Flag, Key};
+use canary_config::named_files::counted;
+use canary_config::sources::{Given, Origin, SettingError, Sources};
 
 /// Each setting with URLs, and the setting with the secret of its first one.
 const PAIRS: [(Key, Key); 3] = [

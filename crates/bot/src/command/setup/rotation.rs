@@ -5,7 +5,13 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use canary_client::local_bot::{self, Access, TOKEN};
+use canary_config::Settings;
+use canary_config::sources::SettingError;
+use canary_config::text::{trimmed, unquoted};
+use canary_config::tokens::{Purpose, TokenSource};
 use canary_core::Failure;
+use canary_daemon::secrets::Secrets;
 use canary_net::tls::SHARED_TOKEN_LENGTH_MIN;
 use canary_net::token::fingerprints;
 use canary_net::{Token, Tokens, with_causes};
@@ -19,13 +25,7 @@ use super::invitation::PREFIX;
 use super::plan::{MESH_TOKEN, is_set_up, text_of};
 use super::service::Service;
 use super::{ANSWER_TIMEOUT, interruption, needs_restart, undone, verdict};
-use crate::client::local_bot::{self, Access, TOKEN};
 use crate::command::list;
-use crate::settings::Settings;
-use crate::settings::secrets::Secrets;
-use crate::settings::sources::SettingError;
-use crate::settings::text::{trimmed, unquoted};
-use crate::settings::tokens::{Purpose, TokenSource};
 use crate::text::printable;
 
 /// A bot that is not restarted needs up to five seconds to read its files again.
@@ -175,7 +175,7 @@ async fn check_peers(settings: &Settings) -> Result<(), SetupError> {
 async fn refusing(prober: &Prober, peers: Vec<Node>) -> Vec<Node> {
     let mut refusing = Vec::new();
     for peer in peers {
-        let Ok(target) = crate::settings::target(&peer.target) else { continue };
+        let Ok(target) = canary_config::target(&peer.target) else { continue };
         let answer = prober.measure(&target).await;
         if answer.is_err_and(|failed| matches!(failed.kind, Failure::Tls | Failure::Auth)) {
             refusing.push(peer);

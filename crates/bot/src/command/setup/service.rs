@@ -5,12 +5,12 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use canary_client::local_bot::CONFIG;
+use canary_config::flags::Key;
+use canary_config::sources::environment::with_variable;
+use canary_config::sources::{Sources, file, variables_beside};
 use canary_net::files::{COPIES, copy_name};
 
-use crate::client::local_bot::CONFIG;
-use crate::settings::flags::Key;
-use crate::settings::sources::environment::with_variable;
-use crate::settings::sources::{Sources, file, variables_beside};
 use crate::text::printable;
 
 /// Where the unit goes if no package has installed one.

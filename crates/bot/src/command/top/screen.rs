@@ -4,6 +4,7 @@
 use std::collections::VecDeque;
 use std::time::SystemTime;
 
+use canary_client::AskError;
 use canary_core::Wall;
 use canary_history::when;
 use canary_queries::json::{Incident, NodeCounts, Verdict};
@@ -14,7 +15,6 @@ use ratatui::style::{Color, Modifier, Style};
 use ratatui::text::{Line, Span, Text};
 use ratatui::widgets::{Paragraph, Sparkline};
 
-use crate::client::AskError;
 use crate::render::matrix::{Cell, CellCounts, Grid, METRICS};
 use crate::render::path_counts;
 use crate::render::service_check::{self, Services};

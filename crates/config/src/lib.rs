@@ -1,0 +1,23 @@
+#![doc = include_str!("../README.md")]
+#![allow(missing_docs, reason = "only this workspace uses it, and many names say enough")]
+
+pub mod certificate_expiry;
+pub mod changes;
+pub mod entries;
+pub mod flags;
+pub mod local;
+pub mod mesh_file;
+pub mod named_files;
+pub mod own_address;
+mod parse;
+mod settings;
+pub mod sources;
+pub mod tables;
+pub mod text;
+pub mod tokens;
+mod windows;
+
+pub use parse::{check, check_host, shown, target, time};
+pub use settings::{
+    Destination, Join, LogSettings, Rejection, Settings, api_address, exposure, networks,
+};
