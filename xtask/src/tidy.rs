@@ -126,10 +126,7 @@ const DECIDES: &[(&str, &[&str])] = &[
     ("canary-old-bots", &["tokio"]),
     ("canary-insight", &["base64", "fixedbitset", "humantime"]),
     ("canary-alerts", &["base64"]),
-    (
-        "canary-mesh-file",
-        &["aws-lc-rs", "base64", "fastrand", "flate2", "percent-encoding", "thiserror"],
-    ),
+    ("canary-mesh-file", &["aws-lc-rs", "base64", "fastrand", "flate2", "thiserror"]),
     ("canary-history", &["crc32fast", "flate2", "jiff", "thiserror"]),
 ];
 
@@ -151,6 +148,9 @@ const BANS_FOR_WHAT_DECIDES: &[(&str, &str, &str)] = &[
     ("async ", "old-bots/src/host.rs", "what decides is driven, it does not wait"),
     ("Serialize", "", "JSON shapes live in the API"),
 ];
+
+/// The grammar of the one-line form, and the files in which a `#` starts an anchor.
+const ONE_LINE: &str = "core/src/util/one_line.rs,runbook,/tests,/benches/";
 
 /// Texts that are forbidden in sources below a folder, except in files whose path contains one of
 /// the exceptions.
@@ -175,6 +175,8 @@ const BANS: &[(&str, &str, &str, &str)] = &[
         "decisions read the fields of an incident, and not its sentences",
     ),
     ("crates/api/src", "canary_node::", "", "node and api meet in the daemon"),
+    ("crates", "split_once('#')", ONE_LINE, "use `canary_core::one_line` or a `Definition`"),
+    ("crates", "split('#')", ONE_LINE, "use `canary_core::one_line` or a `Definition`"),
     ("crates", "process::exit", "", "only main ends the process"),
 ];
 

@@ -96,10 +96,7 @@ impl ConfigFiles {
             }
         }
         sources.tables = Tables::default();
-        sources.add_file(&self.path, &mut problems);
-        if written_beside(&self.path).exists() {
-            sources.add_file(&written_beside(&self.path), &mut problems);
-        }
+        sources.add_files(&self.path, &mut problems);
         (sources, problems)
     }
 

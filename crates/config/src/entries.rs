@@ -7,13 +7,14 @@ use canary_core::limits::MESH_FILE_CHECKS_MAX;
 use canary_core::reach::{Rule, RuleKind, Rules, Side};
 use canary_core::{CheckLabels, Record, Snapshot, stable_hash};
 use canary_delivery::alerts::watchdog::Watchdog;
-use canary_delivery::alerts::{AlertReceiver, receiver_label, receiver_name};
+use canary_delivery::alerts::{AlertReceiver, receiver_label};
 use canary_insight::silences::covers_node;
 use canary_mesh_file::{Document, Entry};
 use canary_net::files;
 use canary_node::CheckSetting;
 
-use crate::tables::Subject;
+use crate::identity::Identity;
+use crate::subject::{self, Subject};
 use crate::windows::{WINDOWS_MAX, window};
 
 /// Every bot compiles each of them when a file arrives.
@@ -61,12 +62,12 @@ impl Entries {
         // anywhere.
         let mut named = entry.options.iter().filter(|(name, _)| name.ends_with("-file"));
         let has_path =
-            named.any(|(_, values)| values.iter().any(|of| !files::is_embedded(&of.text)));
+            named.any(|(_, values)| values.iter().any(|of| !files::is_embedded(of.text.reveal())));
         let has_odd_name = entry.options.keys().any(|name| name.contains(['&', '#', '=']));
-        if has_path || entry.address.text.contains('#') || has_odd_name {
+        if has_path || entry.address.text.reveal().contains('#') || has_odd_name {
             return Err("it names a file instead of containing it".to_owned());
         }
-        let line = entry.line();
+        let definition = subject::definition(entry);
         match subject {
             Subject::Check => {
                 self.expressions.extend(entry.option("matches").map(str::to_owned));
@@ -76,27 +77,24 @@ impl Entries {
                          contains"
                     ));
                 }
-                let check = crate::parse::check(&line)?;
+                let check = crate::parse::check(&definition)?;
                 let warnings = check.review()?;
                 self.checks.push(check);
                 Ok(warnings)
             }
             Subject::Receiver => {
-                let receiver = AlertReceiver::new(&line).map_err(|error| error.to_string())?;
+                let receiver =
+                    AlertReceiver::new(&definition).map_err(|error| error.to_string())?;
                 let warnings = receiver.review(false)?;
                 let receiver = receiver.identified(None);
-                if self
-                    .receivers
-                    .iter()
-                    .any(|of| of.has_destination_of(&receiver) && of.has_options_of(&receiver))
-                {
+                if self.receivers.iter().any(|of| of.is_equal(&receiver)) {
                     return Err("it's in the file twice; remove one of them".to_owned());
                 }
                 self.receivers.push(receiver);
                 Ok(warnings)
             }
             Subject::Watchdog => {
-                let watchdog = Watchdog::new(&line).map_err(|error| error.to_string())?;
+                let watchdog = Watchdog::new(&definition).map_err(|error| error.to_string())?;
                 self.watchdog.insert(watchdog).review()
             }
             Subject::Maintenance => {
@@ -218,7 +216,7 @@ fn check_labels(local: &[CheckSetting], mesh: &Entries) -> CheckLabels {
     let mut labels = CheckLabels::default();
     for theirs in mesh.checks.iter().chain(&mesh.other_checks) {
         labels.add(theirs.check(), theirs.labels());
-        for own in local.iter().filter(|own| is_counterpart(own, theirs)) {
+        for own in local.iter().filter(|own| own.is_same(theirs)) {
             labels.add(own.check(), theirs.labels());
             labels.add(theirs.check(), own.labels());
         }
@@ -227,10 +225,6 @@ fn check_labels(local: &[CheckSetting], mesh: &Entries) -> CheckLabels {
         labels.add(own.check(), own.labels());
     }
     labels
-}
-
-fn is_counterpart(one: &CheckSetting, other: &CheckSetting) -> bool {
-    one.check().title() == other.check().title() || is_same_check(one, other)
 }
 
 /// What a bot runs.
@@ -281,7 +275,7 @@ impl Merged {
         node: Option<&Record>,
     ) {
         let mut only_local = local.clone();
-        only_local.retain(|own| !mesh.iter().any(|theirs| is_same_check(own, theirs)));
+        only_local.retain(|own| !mesh.iter().any(|theirs| own.is_equal(theirs)));
         self.local_checks = checks_digest(&only_local);
         self.checks = local;
         self.checks.retain(|check| node.is_some_and(|node| check.runs_on(node)));
@@ -290,10 +284,9 @@ impl Merged {
         for theirs in mesh {
             let title = theirs.check().title();
             let namesake = self.checks[..locals].iter().find(|own| own.check().title() == title);
-            let same =
-                (0..locals).find(|at| !is_taken[*at] && is_same_check(&self.checks[*at], &theirs));
+            let same = (0..locals).find(|at| !is_taken[*at] && self.checks[*at].is_equal(&theirs));
             match (namesake, same) {
-                (Some(own), _) if own.does_the_same_as(&theirs) => {}
+                (Some(own), _) if own.is_equal(&theirs) => {}
                 (Some(_), _) => self.overridden.push(format!("check {title}")),
                 // The check gains a name, or keeps the one that it has here.
                 (None, Some(at)) => {
@@ -313,18 +306,17 @@ impl Merged {
         self.receivers = local;
         let mut unmatched = Vec::from_iter(0..self.receivers.len());
         for theirs in mesh {
-            let name = receiver_name(&theirs);
-            let found =
-                unmatched.iter().position(|at| is_same_receiver(&self.receivers[*at], &theirs));
+            let name = theirs.name();
+            let found = unmatched.iter().position(|at| self.receivers[*at].is_same(&theirs));
             let Some(at) = found.map(|found| unmatched.remove(found)) else {
                 self.receivers.push(theirs);
                 continue;
             };
             let own = &mut self.receivers[at];
-            if !own.has_destination_of(&theirs) || !own.has_options_of(&theirs) {
+            if !own.is_equal(&theirs) {
                 let title = name.unwrap_or_else(|| theirs.url().to_string());
                 self.overridden.push(format!("receiver {title}"));
-            } else if receiver_name(own).is_none() {
+            } else if own.name().is_none() {
                 *own = theirs;
             }
         }
@@ -341,18 +333,6 @@ impl Merged {
             self.receivers = self.receivers.drain(..).map(AlertReceiver::unfiltered).collect();
         }
     }
-}
-
-/// Whether the two count as one, even if their options differ.
-pub fn is_same_receiver(one: &AlertReceiver, other: &AlertReceiver) -> bool {
-    let name = receiver_name(one);
-    one.has_destination_of(other) || name.is_some() && name == receiver_name(other)
-}
-
-/// Two names make two checks, as for two virtual hosts behind one address.
-fn is_same_check(one: &CheckSetting, other: &CheckSetting) -> bool {
-    let names = one.check().name().zip(other.check().name());
-    names.is_none_or(|(one, other)| one == other) && one.does_the_same_as(other)
 }
 
 /// Their order, and the paths of their secret files, do not count.

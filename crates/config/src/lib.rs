@@ -5,19 +5,25 @@ pub mod certificate_expiry;
 pub mod changes;
 pub mod entries;
 pub mod flags;
+pub mod identity;
 pub mod local;
 pub mod mesh_file;
 pub mod named_files;
 pub mod own_address;
 mod parse;
 mod settings;
+pub mod shown;
 pub mod sources;
+mod subject;
 pub mod tables;
 pub mod text;
 pub mod tokens;
+mod variables;
 mod windows;
 
 pub use parse::{check, check_host, shown, target, time};
 pub use settings::{
     Destination, Join, LogSettings, Rejection, Settings, api_address, exposure, networks,
 };
+pub use subject::Subject;
+pub use variables::Variables;

@@ -7,21 +7,19 @@ use canary_net::{Live, Tokens};
 
 use crate::entries::Entries;
 use crate::flags::{FLAGS, Key};
-use crate::named_files::counted;
 use crate::settings::Settings;
+use crate::shown;
 use crate::sources::Sources;
-use crate::tables::{Subject, shown};
+use crate::subject::Subject;
 
 /// A bot's own checks, receivers, watchdog, rules and administrator.
 #[derive(Clone, Debug, Default)]
 pub struct Local {
     entries: Entries,
-    /// The same entries, to show and to compare.
-    pub document: Document,
     pub admin_key: Option<PublicKey>,
     has_alert_token_file: bool,
-    /// The texts that all of this was parsed from.
-    texts: Vec<Vec<String>>,
+    /// Where all of this comes from.
+    sources: Sources,
 }
 
 impl Local {
@@ -33,14 +31,6 @@ impl Local {
             receivers
                 .extend(all.clone().split().into_iter().map(|one| one.identified(token.take())));
         }
-        let token_file = texts(sources, Key::AlertTokenFile).pop();
-        let mut shown_receivers = shown_entries(sources, Subject::Receiver);
-        if let Some((first, path)) = shown_receivers.first_mut().zip(token_file) {
-            first
-                .options
-                .entry("token-file".to_owned())
-                .or_insert_with(|| vec![Value::public(&path)]);
-        }
         Self {
             entries: Entries {
                 checks: settings.checks.clone(),
@@ -49,23 +39,22 @@ impl Local {
                 rules: settings.rules.all().to_vec(),
                 ..Entries::default()
             },
-            document: Document {
-                checks: shown_entries(sources, Subject::Check),
-                receivers: shown_receivers,
-                watchdog: shown_entries(sources, Subject::Watchdog).pop(),
-                reach: settings.rules.texts(RuleKind::Reach),
-                never: settings.rules.texts(RuleKind::Never),
-                windows: Vec::new(),
-            },
             admin_key: settings.admin_key,
             has_alert_token_file: settings.alerts.as_ref().is_some_and(|(_, of)| of.file.is_some()),
-            texts: reloadable_texts(sources),
+            sources: sources.clone(),
         }
     }
 
     /// Whether these sources have the same settings.
     pub(crate) fn is_from(&self, sources: &Sources) -> bool {
-        self.texts == reloadable_texts(sources)
+        FLAGS.iter().filter(|flag| flag.key.is_reloadable()).all(|flag| {
+            let both = [&self.sources, sources];
+            if let Some(subject) = Subject::of(flag.key) {
+                return both[0].definitions(subject) == both[1].definitions(subject);
+            }
+            let [old, new] = both.map(|of| of.get(flag.key).map(|given| given.counted(flag)));
+            old.unwrap_or_default() == new.unwrap_or_default()
+        })
     }
 
     /// The entries. The first receiver gets the `credentials` from `--alert-token-file`.
@@ -76,18 +65,31 @@ impl Local {
         }
         entries
     }
-}
 
-fn shown_entries(sources: &Sources, subject: Subject) -> Vec<Entry> {
-    let lines = subject.key().into_iter().flat_map(|key| texts(sources, key));
-    lines.map(|line| shown::of_line(subject, &line)).collect()
-}
+    /// The entries as a mesh file would have them, to show and to compare.
+    pub fn document(&self) -> Document {
+        let mut receivers = self.shown(Subject::Receiver);
+        let token_file = self.sources.get(Key::AlertTokenFile).and_then(|of| of.values.last());
+        if let Some((first, path)) = receivers.first_mut().zip(token_file) {
+            first.options.entry("token-file".to_owned()).or_insert(vec![Value::public(path)]);
+        }
+        Document {
+            checks: self.shown(Subject::Check),
+            receivers,
+            watchdog: self.shown(Subject::Watchdog).pop(),
+            reach: self.rules(RuleKind::Reach),
+            never: self.rules(RuleKind::Never),
+            windows: Vec::new(),
+        }
+    }
 
-fn reloadable_texts(sources: &Sources) -> Vec<Vec<String>> {
-    let keys = FLAGS.iter().map(|flag| flag.key).filter(|key| key.is_reloadable());
-    keys.map(|key| texts(sources, key)).collect()
-}
+    fn shown(&self, subject: Subject) -> Vec<Entry> {
+        let definitions = self.sources.definitions(subject);
+        definitions.iter().map(|definition| shown::entry(subject, definition)).collect()
+    }
 
-fn texts(sources: &Sources, key: Key) -> Vec<String> {
-    sources.all(key).flat_map(|given| counted(key.flag(), given)).cloned().collect()
+    fn rules(&self, kind: RuleKind) -> Vec<String> {
+        let rules = self.entries.rules.iter().filter(|rule| rule.kind() == kind);
+        rules.map(ToString::to_string).collect()
+    }
 }

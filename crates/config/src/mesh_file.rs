@@ -11,7 +11,9 @@ use toml::de::{DeTable, DeValue};
 use crate::entries::{self, Entries};
 use crate::flags::Key;
 use crate::sources::{SettingError, file};
-use crate::tables::{Resolver, Subject, Variables};
+use crate::subject::Subject;
+use crate::tables::Resolver;
+use crate::variables::Variables;
 
 /// The keys at the top of the file.
 const KEYS: [&str; 6] = ["check", "receiver", "maintenance", "watchdog-url", "reach", "never"];

@@ -6,10 +6,10 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use bytesize::ByteSize;
-use canary_core::{CheckTarget, Target};
-use canary_net::IpNet;
+use canary_core::{CheckTarget, Target, one_line};
 use canary_net::origin::{OriginError, has_login};
 use canary_net::url::encoded;
+use canary_net::{Definition, IpNet};
 use canary_node::{CheckSetting, Seed};
 use dns_lookup::LookupErrorKind;
 
@@ -66,7 +66,7 @@ pub(crate) fn choice(key: Key, text: &str) -> Option<&'static str> {
 /// may have a key. Neither must reach the log.
 pub fn shown(value: &str) -> Cow<'_, str> {
     let shown = without_login(value);
-    let (url, options) = shown.split_at(shown.find('#').unwrap_or(shown.len()));
+    let (url, options) = shown.split_at(one_line::address(&shown).len());
     match url.split_once('?').filter(|(start, _)| start.contains("://")) {
         Some((start, _)) => Cow::Owned(format!("{start}?(hidden){options}")),
         None => shown,
@@ -138,8 +138,9 @@ pub(crate) fn seed(text: &str) -> Result<Seed, String> {
     text.parse::<Seed>().map_err(|error| error.to_string())
 }
 
-/// Parses a check of a service outside the mesh.
-pub fn check(text: &str) -> Result<CheckSetting, String> {
+/// Builds a check of a service outside the mesh, with advice about common mistakes.
+pub fn check(definition: &Definition) -> Result<CheckSetting, String> {
+    let text = definition.address().reveal();
     if has_login(text) {
         return Err(
             "the URL contains a username or password; put the credentials in a file and add \
@@ -147,11 +148,10 @@ pub fn check(text: &str) -> Result<CheckSetting, String> {
                 .to_owned(),
         );
     }
-    let (scheme, rest) = text.split_once(':').unwrap_or_default();
-    let host = rest.split('#').next().unwrap_or(rest);
+    let (scheme, host) = text.split_once(':').unwrap_or_default();
     match scheme.to_ascii_lowercase().as_str() {
         "http" | "https" => {}
-        _ if CheckSetting::has_scheme(text) && rest.starts_with("//") => {
+        _ if CheckSetting::has_scheme(text) && host.starts_with("//") => {
             return Err("remove the //".to_owned());
         }
         "dns" if host.contains(':') => {
@@ -168,7 +168,7 @@ pub fn check(text: &str) -> Result<CheckSetting, String> {
         "icmp" => return Err("use ping:HOST".to_owned()),
         _ => {}
     }
-    let check = text.parse::<CheckSetting>().map_err(|error| error.to_string())?;
+    let check = CheckSetting::new(definition).map_err(|error| error.to_string())?;
     if check.check().kind().target() != CheckTarget::Name {
         check_host(check.check().host())?;
     }

@@ -2,9 +2,9 @@
 
 pub mod api_address;
 mod directory;
+mod entries;
 pub mod exposure;
 mod lint;
-mod names;
 pub mod networks;
 mod output;
 mod rules;
@@ -29,10 +29,10 @@ use canary_node::{CheckSetting, Protocol, Seed, TlsUse};
 
 use crate::flags::{self, Key};
 use crate::own_address;
-use crate::parse::{self, check, check_host, shown, time};
+use crate::parse::{self, check_host, shown, time};
 use crate::settings::directory::{create_private, default_directory, test_directory};
 use crate::settings::exposure::{Exposure, MeshAccess};
-use crate::sources::{Given, SettingError, Sources};
+use crate::sources::{self, Given, SettingError, Sources};
 use crate::tokens::{Purpose, TokenSource};
 
 /// One mistake often repeats throughout a long list.
@@ -447,7 +447,11 @@ impl Parser<'_> {
     }
 
     fn problem(&mut self, given: &Given, what: impl Display) {
-        let origin = format!("{}: ", given.origin);
+        self.problem_at(&given.origin, what);
+    }
+
+    fn problem_at(&mut self, origin: &sources::Origin, what: impl Display) {
+        let origin = format!("{origin}: ");
         let what = match self.problems.iter().filter(|of| of.0.starts_with(&origin)).count() {
             ..PROBLEMS_LISTED => what.to_string(),
             PROBLEMS_LISTED => "it has more errors; correct those above first".to_owned(),
@@ -485,39 +489,29 @@ impl Parser<'_> {
         remedy: &str,
         parse: impl Fn(&str) -> Result<T, E>,
     ) -> Vec<T> {
-        match self.sources.get(key) {
-            Some(given) => self.each_of(given, remedy, parse),
-            None => Vec::new(),
-        }
-    }
-
-    fn each_of<T, E: Display>(
-        &mut self,
-        given: &Given,
-        remedy: &str,
-        parse: impl Fn(&str) -> Result<T, E>,
-    ) -> Vec<T> {
+        let Some(given) = self.sources.get(key) else { return Vec::new() };
         let mut parsed = Vec::new();
         for value in &given.values {
             match parse(value) {
                 Ok(value) => parsed.push(value),
-                Err(error) => {
-                    // Some errors already contain advice.
-                    let error = error.to_string();
-                    let advice = match error {
-                        // A list without quotes is neither TOML nor JSON.
-                        _ if value.matches('[').count() != value.matches(']').count() => {
-                            "list the values as a,b without brackets".to_owned()
-                        }
-                        error if error.contains(';') => error,
-                        error => format!("{error}; {remedy}"),
-                    };
-                    let value = shown(value);
-                    self.problem(given, format!("{value:?} is invalid: {advice}"));
-                }
+                Err(error) => self.invalid_item(&given.origin, value, error.to_string(), remedy),
             }
         }
         parsed
+    }
+
+    /// Reports one value of a list.
+    fn invalid_item(&mut self, origin: &sources::Origin, value: &str, error: String, remedy: &str) {
+        let advice = match error {
+            // A list without quotes is neither TOML nor JSON.
+            _ if value.matches('[').count() != value.matches(']').count() => {
+                "list the values as a,b without brackets".to_owned()
+            }
+            // Some errors already contain advice.
+            error if error.contains(';') => error,
+            error => format!("{error}; {remedy}"),
+        };
+        self.problem_at(origin, format!("{:?} is invalid: {advice}", shown(value)));
     }
 
     fn name(&mut self) -> Option<NodeName> {
@@ -587,26 +581,6 @@ impl Parser<'_> {
             Ok(with_port.map_or_else(|_| Join::Host(target.host().to_owned()), Join::Target))
         });
         given.unwrap_or_else(|| Join::Host(reachable.to_string()))
-    }
-
-    fn checks(&mut self) -> Vec<CheckSetting> {
-        let mut all = Vec::new();
-        for given in self.sources.all(Key::Check) {
-            let mut checks =
-                self.each_of(given, "use host, dns:NAME, ping:HOST or tcp:HOST:PORT", check);
-            checks.retain(|check| !all.contains(check));
-            all.extend(checks.iter().cloned());
-            if let Err(error) = CheckSetting::verify_all(&all) {
-                self.problem(given, error);
-            }
-            for check in &checks {
-                match check.review() {
-                    Ok(warnings) => self.warnings.extend(warnings),
-                    Err(why) => self.problem(given, why),
-                }
-            }
-        }
-        all
     }
 
     /// The message doesn't repeat the value, which may be the secret half by mistake.

@@ -1,23 +1,22 @@
-//! Collects settings: a flag overrides a variable, a variable overrides the file, and the file
-//! overrides the default.
+//! Reads each source of settings into a layer, and stacks the layers by one rule: the highest one
+//! that has a setting wins.
 
 pub mod environment;
 pub mod file;
+mod variables;
 
 use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 use std::ffi::OsString;
 use std::fmt;
 use std::path::{Path, PathBuf};
 
+use canary_net::Definition;
 use clap::ArgMatches;
 use clap::parser::ValueSource;
 
-use self::environment::ADDED_CHECKS;
 use crate::flags::{FLAGS, Flag, FlagValues, Key, ValueKind};
-use crate::tables::Subject;
-use crate::text;
-use crate::text::SourceKind;
+use crate::subject::Subject;
+use crate::text::{self, SourceKind};
 
 /// The prefix of all variables of this program.
 const PREFIX: &str = "MESH_";
@@ -53,13 +52,45 @@ impl fmt::Display for SettingError {
 }
 
 /// The text of a setting, and its source.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct Given {
     pub values: Vec<String>,
     pub origin: Origin,
 }
 
-/// All settings that have a value from any source, as text.
+impl Given {
+    /// The values that count: all of a list, or else the last one.
+    pub fn counted(&self, flag: &Flag) -> &[String] {
+        match flag.takes {
+            FlagValues::Many => &self.values,
+            FlagValues::One | FlagValues::Switch => {
+                &self.values[self.values.len().saturating_sub(1)..]
+            }
+        }
+    }
+
+    fn declared(&self, subject: Subject, flag: &Flag) -> Declared {
+        let definitions = self.counted(flag).iter().map(|text| Definition::parse(text)).collect();
+        Declared { subject, definitions, origin: self.origin.clone() }
+    }
+}
+
+impl fmt::Debug for Given {
+    /// Any value may be a secret.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(&self.origin, f)
+    }
+}
+
+/// The checks, the receivers or the watchdog from one place.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Declared {
+    pub subject: Subject,
+    pub definitions: Vec<Definition>,
+    pub origin: Origin,
+}
+
+/// The settings of one source, or of several that have been stacked.
 #[derive(Clone, Debug, Default)]
 pub struct Sources {
     given: BTreeMap<Key, Given>,
@@ -67,7 +98,7 @@ pub struct Sources {
     pub added_checks: Option<Given>,
     /// The tables of the files. They add to the other checks and receivers, and nothing overrides
     /// them.
-    pub tables: file::Tables,
+    pub(crate) tables: file::Tables,
     /// Where the settings that come from a file are written in it.
     excerpts: BTreeMap<Key, file::Excerpt>,
     /// Variables that are set to an empty value. They count as unset.
@@ -79,70 +110,67 @@ pub struct Sources {
 }
 
 impl Sources {
-    /// Collects the settings of all sources. Errors are added to `problems`.
+    /// Stacks all sources, from the highest down: flags, variables, the variables that `init` saved,
+    /// the configuration file, and the file that `init` saved. Errors are added to `problems`.
     pub fn collect(
         matches: &ArgMatches,
         environment: impl IntoIterator<Item = (OsString, OsString)>,
         problems: &mut Vec<SettingError>,
     ) -> Self {
-        let mut sources = Self::default();
-        let variables = variables(environment, problems, &mut sources.empty);
-        sources.added_checks = added_checks(&variables);
-        for flag in FLAGS {
-            let given = of_command_line(flag, matches).or_else(|| of_environment(flag, &variables));
-            if let Some(given) = given {
-                sources.given.insert(flag.key, given);
-            }
-        }
-        if let Some(path) =
-            sources.get(Key::Config).and_then(|given| given.values.last()).map(PathBuf::from)
+        let mut sources = Self::of_flags(matches);
+        sources.add_below(Self::of_process(environment, problems));
+        let config = sources.get(Key::Config).and_then(|given| given.values.last());
+        let Some(path) = config.map(PathBuf::from) else { return sources };
+        sources.is_set_up = written_beside(&path).exists();
+        // The service may not read this file, and gets the variables from systemd.
+        let variables = variables_beside(&path);
+        if sources.is_set_up
+            && let Ok(text) = file::read(&variables)
         {
-            let (written, variables) = (written_beside(&path), variables_beside(&path));
-            sources.is_set_up = written.exists();
-            // The service may not read this file, and gets the variables from systemd.
-            if sources.is_set_up
-                && let Ok(text) = file::read(&variables)
-            {
-                sources.add_variables(&variables, &text);
-            }
-            sources.add_file(&path, problems);
-            if sources.is_set_up {
-                sources.add_file(&written, problems);
-            }
+            sources.add_below(Self::of_variable_file(&variables, &text));
         }
+        sources.add_files(&path, problems);
         sources
     }
 
-    /// Adds the settings in a file of variables, except those that another source has set.
-    pub fn add_variables(&mut self, path: &Path, text: &str) {
-        let assignments = environment::assignments(text).into_iter();
-        let mut variables: BTreeMap<_, _> =
-            assignments.map(|one| (one.name.to_owned(), one.value)).collect();
-        variables.retain(|_, value| !value.is_empty());
-        let located = |given: Given| Given {
-            origin: Origin::Variable(format!("{} in {}", given.origin, path.display())),
-            ..given
-        };
-        for flag in FLAGS {
-            if let Some(given) = of_environment(flag, &variables) {
-                self.given.entry(flag.key).or_insert(located(given));
-            }
-        }
-        if let Some(given) = added_checks(&variables) {
-            self.added_checks.get_or_insert(located(given));
-        }
+    fn of_flags(matches: &ArgMatches) -> Self {
+        let given =
+            FLAGS.iter().filter_map(|flag| Some((flag.key, of_command_line(flag, matches)?)));
+        Self { given: given.collect(), ..Self::default() }
     }
 
-    /// Adds the settings of a file, except those that another source has set.
-    pub fn add_file(&mut self, path: &Path, problems: &mut Vec<SettingError>) {
-        match file::read(path) {
-            Ok(text) => self.add_text(path, &text, problems),
-            Err(what) => {
-                problems.push(SettingError(format!(
-                    "the configuration file {} {what}",
-                    path.display()
-                )));
+    /// The rule of precedence. A setting keeps the whole value that it has, even if it's a list, and
+    /// tables add up. Returns the settings of the lower layer that have lost.
+    pub fn add_below(&mut self, mut lower: Self) -> Vec<(Key, Given)> {
+        let mut lost = Vec::new();
+        for (key, given) in lower.given {
+            if self.given.contains_key(&key) {
+                lost.push((key, given));
+                continue;
             }
+            self.given.insert(key, given);
+            self.excerpts.extend(lower.excerpts.remove_entry(&key));
+        }
+        self.added_checks = self.added_checks.take().or(lower.added_checks);
+        self.tables.declared.extend(lower.tables.declared);
+        self.tables.problems.extend(lower.tables.problems);
+        self.empty.extend(lower.empty);
+        self.warnings.extend(lower.warnings);
+        lost
+    }
+
+    /// Adds a configuration file, and then the one that `init` and `join` write beside it.
+    pub(crate) fn add_files(&mut self, config: &Path, problems: &mut Vec<SettingError>) {
+        let mut lost = self.add_below(Self::of_file(config, problems));
+        let written = written_beside(config);
+        if written.exists() {
+            lost.extend(self.add_below(Self::of_file(&written, problems)));
+        }
+        // A receiver that is left out would go unnoticed until an alert is missed.
+        lost.retain(|(key, _)| self.is_set_up && key.flag().kind == ValueKind::Url);
+        for (key, Given { origin, .. }) in lost {
+            let first = &self.given[&key].origin;
+            self.warnings.push(format!("{origin} has no effect, because {first} overrides it"));
         }
     }
 
@@ -158,45 +186,9 @@ impl Sources {
         value.is_some_and(|value| crate::parse::choice(key, value) == Some(choice))
     }
 
-    /// The settings of a single file.
-    pub fn of_text(path: &Path, text: &str, problems: &mut Vec<SettingError>) -> Self {
-        let mut sources = Self::default();
-        sources.add_text(path, text, problems);
-        sources
-    }
-
     /// Removes a setting.
     pub fn forget(&mut self, key: Key) {
         self.given.remove(&key);
-    }
-
-    fn add_text(&mut self, path: &Path, text: &str, problems: &mut Vec<SettingError>) {
-        let mut settings = Vec::new();
-        for part in file::parts(text) {
-            settings.extend(file::settings(
-                path,
-                &part,
-                &mut self.tables,
-                problems,
-                &mut self.warnings,
-            ));
-        }
-        for (flag, values, excerpt) in settings {
-            let origin = Origin::File(path.to_owned(), flag.key);
-            match self.given.entry(flag.key) {
-                Entry::Vacant(unset) => {
-                    unset.insert(Given { values, origin });
-                    self.excerpts.insert(flag.key, excerpt);
-                }
-                // A receiver that is left out would go unnoticed until an alert is missed.
-                Entry::Occupied(first) if self.is_set_up && flag.kind == ValueKind::Url => {
-                    let first = &first.get().origin;
-                    self.warnings
-                        .push(format!("{origin} has no effect, because {first} overrides it"));
-                }
-                Entry::Occupied(_) => {}
-            }
-        }
     }
 
     /// The line with one entry of a list, if the setting comes from a file.
@@ -204,22 +196,23 @@ impl Sources {
         self.excerpts.get(&key).map(|excerpt| excerpt.line_of(entry))
     }
 
-    /// The variables of these settings that are set to an empty value.
-    pub(crate) fn empty_variables(&self, keys: &[Key]) -> Vec<&str> {
-        let variables: Vec<_> = keys.iter().flat_map(|key| names_of(key.flag())).collect();
-        self.empty.iter().filter(|name| variables.contains(name)).map(String::as_str).collect()
-    }
-
     /// The value of a setting, and its source.
     pub fn get(&self, key: Key) -> Option<&Given> {
         self.given.get(&key)
     }
 
-    /// Like [`Self::get`], followed by the checks and receivers that add to the setting.
-    pub fn all(&self, key: Key) -> impl Iterator<Item = &Given> {
-        let added = self.added_checks.as_ref().filter(|_| key == Key::Check);
-        let tables = self.tables.given.iter().filter(move |(of, _)| *of == key);
-        self.get(key).into_iter().chain(added).chain(tables.map(|(_, given)| given))
+    /// All entries of one kind: those of the setting, those that `init` added, and the tables.
+    pub fn declared(&self, subject: Subject) -> Vec<Declared> {
+        let Some(key) = subject.key() else { return Vec::new() };
+        let added = self.added_checks.as_ref().filter(|_| subject == Subject::Check);
+        let lines = self.get(key).into_iter().chain(added);
+        let tables = self.tables.declared.iter().filter(|of| of.subject == subject);
+        lines.map(|given| given.declared(subject, key.flag())).chain(tables.cloned()).collect()
+    }
+
+    /// The same without their origins.
+    pub(crate) fn definitions(&self, subject: Subject) -> Vec<Definition> {
+        self.declared(subject).into_iter().flat_map(|of| of.definitions).collect()
     }
 }
 
@@ -233,12 +226,6 @@ pub fn variables_beside(config: &Path) -> PathBuf {
     config.with_file_name("environment")
 }
 
-fn added_checks(variables: &BTreeMap<String, String>) -> Option<Given> {
-    let values =
-        text::entries(ValueKind::Check, variables.get(ADDED_CHECKS)?, SourceKind::Variable);
-    Some(Given { values, origin: Origin::Variable(ADDED_CHECKS.to_owned()) })
-}
-
 pub fn of_command_line(flag: &Flag, matches: &ArgMatches) -> Option<Given> {
     if matches.value_source(flag.name) != Some(ValueSource::CommandLine) {
         return None;
@@ -248,72 +235,6 @@ pub fn of_command_line(flag: &Flag, matches: &ArgMatches) -> Option<Given> {
         .flat_map(|value: &String| values(flag, value, SourceKind::Flag));
     let values = values.collect();
     Some(Given { values, origin: Origin::Flag(flag.key) })
-}
-
-/// The variables that are settings of this program. A variable that cannot be read, or that belongs
-/// to no setting, is an error. If it counted as unset, it could open what it should close.
-fn variables(
-    environment: impl IntoIterator<Item = (OsString, OsString)>,
-    problems: &mut Vec<SettingError>,
-    empty: &mut Vec<String>,
-) -> BTreeMap<String, String> {
-    let known: Vec<_> = FLAGS.iter().flat_map(names_of).collect();
-    let mut variables = BTreeMap::new();
-    for (name, value) in environment {
-        let name = name.to_string_lossy().into_owned();
-        let is_known = known.contains(&name) || name == ADDED_CHECKS;
-        if !is_known && !name.starts_with(PREFIX) {
-            continue;
-        }
-        let Ok(value) = value.into_string() else {
-            problems.push(SettingError(format!(
-                "{name}: the value is not valid UTF-8, so it can't be used"
-            )));
-            continue;
-        };
-        if value.is_empty() {
-            empty.push(name);
-            continue;
-        }
-        if is_service_link(&name, &value) {
-            continue;
-        }
-        if !is_known {
-            let hint = did_you_mean(&name, FLAGS.iter().map(Flag::variable));
-            let unset = if hint.is_empty() { "; unset it" } else { " If not, unset it" };
-            problems.push(SettingError(format!("{name}: unknown variable{hint}{unset}")));
-            continue;
-        }
-        variables.insert(name, value);
-    }
-    variables
-}
-
-/// The names of a setting's variable. The chart of the Go program sets MESH_DEBUG-GRPC,
-/// with the dash.
-fn names_of(flag: &Flag) -> [String; 2] {
-    [flag.variable(), format!("{PREFIX}{}", flag.name.to_uppercase())]
-}
-
-/// Whether Kubernetes injected a variable for a Service whose name begins with `mesh`, as in
-/// MESH_PORT=tcp://… and MESH_API_SERVICE_HOST.
-fn is_service_link(name: &str, value: &str) -> bool {
-    let ends = ["_SERVICE_HOST", "_SERVICE_PORT"].iter().any(|end| name.ends_with(end));
-    let of_port = |protocol: &str| name.contains(protocol) && name.contains("_PORT_");
-    ends || name.contains("_SERVICE_PORT_")
-        || (name.ends_with("_PORT") && value.contains("://"))
-        || ["_TCP", "_UDP", "_SCTP"].into_iter().any(of_port)
-}
-
-fn of_environment(flag: &Flag, variables: &BTreeMap<String, String>) -> Option<Given> {
-    let (name, value) = names_of(flag).into_iter().find_map(|name| {
-        let value = variables.get(&name)?;
-        Some((name, value))
-    })?;
-    Some(Given {
-        values: values(flag, value, SourceKind::Variable),
-        origin: Origin::Variable(name),
-    })
 }
 
 /// The values in one text, without the quotes and white space that programs and people leave around

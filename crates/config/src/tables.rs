@@ -1,107 +1,24 @@
 //! Reads tables such as `[[check]]` and `[[receiver]]`, in the mesh file and in a bot's own file.
 //!
-//! The keys of a table are the options of the one-line form, so a table becomes that line and goes
-//! through the same parser. Messages never contain a value, because it may be a secret.
+//! The keys of a table are the options of the one-line form. Messages never contain a value, because
+//! it may be a secret.
 
 pub mod schema;
-pub mod shown;
-mod variables;
 
 use std::path::Path;
 
-use canary_delivery::alerts::watchdog::Watchdog;
-use canary_delivery::alerts::{AlertReceiver, receiver, receiver_name};
 use canary_mesh_file::{Entry, Value};
 use canary_net::options::{self, OptionSpec, OptionValue};
-use canary_net::origin::OriginError;
-use canary_net::{files, outbound};
-use canary_node::CheckSetting;
-use percent_encoding::percent_decode_str;
+use canary_net::{definition, files, outbound};
 use toml::de::{DeTable, DeValue};
 
-pub use self::variables::Variables;
 use crate::flags::Key;
+use crate::shown;
+use crate::subject::{self, Subject};
 use crate::text::trimmed;
-use crate::{parse, windows};
-
-/// What an entry configures.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Subject {
-    Check,
-    Receiver,
-    Watchdog,
-    /// Only in the mesh file.
-    Maintenance,
-}
-
-impl Subject {
-    /// The name of its tables.
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            Self::Check => "check",
-            Self::Receiver => "receiver",
-            Self::Watchdog => "watchdog",
-            Self::Maintenance => "maintenance",
-        }
-    }
-
-    /// The setting that has it in the one-line form.
-    pub(crate) fn key(self) -> Option<Key> {
-        match self {
-            Self::Check => Some(Key::Check),
-            Self::Receiver => Some(Key::AlertUrl),
-            Self::Watchdog => Some(Key::WatchdogUrl),
-            Self::Maintenance => None,
-        }
-    }
-
-    /// The key for the part before the `#`.
-    fn address_key(self) -> &'static str {
-        match self {
-            Self::Check => "target",
-            Self::Receiver | Self::Watchdog => "url",
-            Self::Maintenance => "every",
-        }
-    }
-
-    fn options(self, address: &str) -> Vec<OptionSpec> {
-        match self {
-            Self::Check => CheckSetting::options_of(address),
-            Self::Receiver => receiver::OPTIONS.to_vec(),
-            Self::Watchdog => Watchdog::OPTIONS.to_vec(),
-            Self::Maintenance => windows::OPTIONS.to_vec(),
-        }
-    }
-
-    /// Parses an entry's one-line form, and returns its title.
-    fn title(self, line: &str) -> Result<String, String> {
-        Ok(match self {
-            Self::Check => parse::check(line)?.check().title().to_owned(),
-            Self::Receiver => {
-                let receiver = AlertReceiver::new(line).map_err(|error| no_url(line, &error))?;
-                receiver_name(&receiver).unwrap_or_else(|| receiver.url().to_string())
-            }
-            Self::Watchdog => {
-                Watchdog::new(line).map(|_| String::new()).map_err(|error| no_url(line, &error))?
-            }
-            Self::Maintenance => {
-                let mut options = Written::of_line(line).options.into_iter();
-                options.rfind(|(name, _)| name == "reason").unwrap_or_default().1
-            }
-        })
-    }
-}
-
-fn no_url(line: &str, error: &OriginError) -> String {
-    match error {
-        OriginError::UserInfo => format!("{error}; put the credentials in a token-file"),
-        OriginError::Form => format!("invalid URL: {}", parse::why_no_url(line, error)),
-        OriginError::Mail => format!("invalid URL: {error}"),
-    }
-}
+use crate::variables::{self, Variables};
 
 /// An entry as it's written.
-#[derive(Debug, Default)]
 struct Written {
     address: String,
     options: Vec<(String, String)>,
@@ -109,14 +26,10 @@ struct Written {
 
 impl Written {
     fn of_line(line: &str) -> Self {
-        let (address, fragment) = trimmed(line).split_once('#').unwrap_or((trimmed(line), ""));
-        let mut options = Vec::new();
+        let (address, options) = definition::split(trimmed(line));
         // A part such as `#/login` comes from a browser, and is never sent.
-        for option in fragment.split(['&', '#']).filter(|of| !of.is_empty() && !of.starts_with('/'))
-        {
-            let (name, value) = option.split_once('=').unwrap_or((option, ""));
-            options.push((name.to_owned(), percent_decode_str(value).decode_utf8_lossy().into()));
-        }
+        let options = options.iter().filter(|(name, _)| !name.starts_with('/'));
+        let options = options.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
         Self { address: address.to_owned(), options }
     }
 
@@ -197,22 +110,22 @@ impl<'a> Resolver<'a> {
     fn resolve(&mut self, subject: Subject, written: Written) -> Result<Entry, String> {
         let filled = Written::of_line(&self.fill(&written.address)?);
         let specs = subject.options(&filled.address);
-        let address = Value { text: filled.address, shown: written.address };
+        let address = Value { text: filled.address.into(), shown: written.address };
         let mut entry = Entry { address, ..Entry::default() };
         for (name, value) in written.options {
             let text = self.fill(&value)?;
-            let text = self.option(&name, text, &specs)?;
+            let text = self.option(&name, text, &specs)?.into();
             entry.options.entry(name).or_default().push(Value { text, shown: value });
         }
         // A variable may have a whole URL with its options.
         for (name, text) in filled.options {
-            let text = self.option(&name, text, &specs)?;
+            let text = self.option(&name, text, &specs)?.into();
             entry.options.entry(name).or_default().push(Value { text, shown: String::new() });
         }
         if subject == Subject::Check {
             shown::hide_variables(&mut entry);
         }
-        entry.title = subject.title(&entry.line())?;
+        entry.title = subject.title(&subject::definition(&entry))?;
         shown::hide_literal_secrets(subject, &mut entry);
         Ok(entry)
     }

@@ -28,7 +28,7 @@ pub(crate) fn window(entry: &Entry) -> Result<Window, String> {
     if let Some(spec) = OPTIONS.iter().find(|spec| entry.option(spec.name).next().is_none()) {
         return Err(format!("it needs the key {}", spec.name));
     }
-    let every = entry.address.text.clone();
+    let every = entry.address.text.reveal().to_owned();
     let starts: Recurrence = every.parse().map_err(|why| format!("invalid `every`; {why}"))?;
     let length = entry.option("for").last().and_then(canary_core::parse_duration);
     let Some(length) = length.filter(|length| !length.is_zero() && *length <= LENGTH_MAX) else {

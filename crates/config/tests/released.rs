@@ -8,11 +8,11 @@ use std::path::Path;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use canary_alerts::Receiver;
-use canary_config::mesh_file;
-use canary_config::tables::{Variables, shown};
+use canary_config::{Variables, mesh_file, shown};
 use canary_delivery::alerts::receiver::receiver_settings;
 use canary_delivery::alerts::{AlertReceiver, receiver_label, receivers_digest};
 use canary_mesh_file::{AdminKey, Revision};
+use canary_net::Definition;
 use canary_node::CheckSetting;
 
 /// Each case is a line with the input, and an indented line with its identity.
@@ -30,7 +30,7 @@ fn check_identity(text: &str) -> String {
 }
 
 fn receiver_identity(text: &str) -> String {
-    let receiver = AlertReceiver::new(text).unwrap().identified(None);
+    let receiver = AlertReceiver::new(&Definition::parse(text)).unwrap().identified(None);
     let Receiver { id, identity, file_id, .. } = receiver_settings(Some(&receiver)).remove(0);
     let digest = receivers_digest(Some(&receiver));
     format!("{} | {id:x} {identity:x} {file_id:x} {digest:x}", receiver_label(&receiver))

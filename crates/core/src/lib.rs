@@ -66,6 +66,9 @@ mod row;
 mod service_check;
 mod util;
 
+pub use core::freshness::{RowState, Unmeasured, unmeasured};
+pub use core::{CheckedBy, Core, MemberView, Snapshot};
+
 pub use check_labels::CheckLabels;
 pub use config::{Config, ConfigError, Kind, Setting, Value};
 pub use context::counters::{Event, EventKind, Events, Refusal, Refusals};
@@ -76,8 +79,6 @@ pub use context::output::{
     BurstId, CallError, CallId, ConnectId, Output, ProbeId, ProbeReport, RequestId, TraceId,
 };
 pub use context::outside_gossip::OutsideGossip;
-pub use core::freshness::{RowState, Unmeasured, unmeasured};
-pub use core::{CheckedBy, Core, MemberView, Snapshot};
 pub use identity::{
     Incarnation, Instance, LabelError, Labels, MeshName, MeshNameError, NameError, NodeName,
     Record, Target, TargetError, ZONE, is_invisible,
@@ -127,6 +128,7 @@ pub use service_check::schedule::PlannedCheck;
 pub use util::duration::parse_duration;
 pub use util::hash::{rendezvous, stable_hash};
 pub use util::histogram::{BUCKETS_SECONDS, Histogram, NATIVE_SCHEMA, Native, Summary};
-pub use util::joiners;
+pub use util::secret::Secret;
 pub use util::time::{ActiveTime, Moment, Now, Time, Wall};
 pub use util::token_bucket::Bucket;
+pub use util::{joiners, one_line};

@@ -1,14 +1,12 @@
 //! The contents of the mesh file, with its variables and secret files filled in.
 //!
-//! This crate doesn't know what the options mean. An entry turns into the one-line form, and goes
-//! through the same parser as a flag.
+//! This crate doesn't know what the options mean. `canary-config` builds checks and receivers from
+//! the entries.
 
 use std::collections::BTreeMap;
-use std::fmt;
 
-use canary_core::{Reader, put_varint};
+use canary_core::{Reader, Secret, put_varint};
 use canary_insight::packed::{put_text, read_bytes};
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 /// Everything that one file configures.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -39,10 +37,10 @@ pub struct Entry {
 }
 
 /// A value that may be a secret.
-#[derive(Clone, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Value {
     /// What the bots use.
-    pub text: String,
+    pub text: Secret,
     /// What people see: the value as it was written, such as `${TOKEN}` or the path of a file. It's
     /// empty for an option that was part of a variable.
     pub shown: String,
@@ -51,43 +49,23 @@ pub struct Value {
 impl Value {
     /// A value that is no secret.
     pub fn public(text: &str) -> Self {
-        Self { text: text.to_owned(), shown: text.to_owned() }
+        Self { text: text.into(), shown: text.to_owned() }
     }
 
     fn pack(&self, out: &mut Vec<u8>) {
-        put_text(out, &self.text);
+        put_text(out, self.text.reveal());
         put_text(out, &self.shown);
     }
 
     fn read(reader: &mut Reader<'_>) -> Option<Self> {
-        Some(Self { text: read_text(reader)?, shown: read_text(reader)? })
-    }
-}
-
-impl fmt::Debug for Value {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.shown.fmt(f)
+        Some(Self { text: read_text(reader)?.into(), shown: read_text(reader)? })
     }
 }
 
 impl Entry {
-    /// The one-line form, which is a secret.
-    pub fn line(&self) -> String {
-        let mut line = self.address.text.clone();
-        let mut separator = '#';
-        for (name, values) in &self.options {
-            for Value { text, .. } in values {
-                line +=
-                    &format!("{separator}{name}={}", utf8_percent_encode(text, NON_ALPHANUMERIC));
-                separator = '&';
-            }
-        }
-        line
-    }
-
     /// The values of an option.
     pub fn option(&self, name: &str) -> impl Iterator<Item = &str> {
-        self.options.get(name).into_iter().flatten().map(|value| value.text.as_str())
+        self.options.get(name).into_iter().flatten().map(|value| value.text.reveal())
     }
 
     fn pack(&self, out: &mut Vec<u8>) {

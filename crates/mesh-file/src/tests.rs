@@ -118,7 +118,9 @@ fn a_stored_file_of_format_1_still_opens() {
     let revision = Revision::open_stored(&bytes).unwrap();
     let Document { checks, receivers, watchdog, .. } = revision.document();
     assert_eq!((revision.header().number, revision.header().author.as_str()), (1, "vm"));
-    assert_eq!(checks[1].line(), "tcp:127.0.0.1:22099#from=zone%3Dz2&name=printer");
+    assert_eq!(checks[1].address.text.reveal(), "tcp:127.0.0.1:22099");
+    assert_eq!(Vec::from_iter(checks[1].options.keys()), ["from", "name"]);
+    assert!(checks[1].option("from").chain(checks[1].option("name")).eq(["zone=z2", "printer"]));
     assert_eq!(receivers[0].options["token-file"][0].shown, "tok");
     assert_eq!(watchdog.as_ref().unwrap().address.shown, "${WD}");
 }

@@ -18,6 +18,7 @@ pub mod arrival;
 mod calls;
 pub mod clock;
 pub mod connect;
+pub mod definition;
 mod failures;
 pub mod files;
 mod handshakes;
@@ -50,6 +51,7 @@ pub use accept::{
 };
 pub use alarm::Alarm;
 pub use calls::refused_call;
+pub use definition::Definition;
 pub use failures::Failures;
 pub use http_stream::{COALESCED_BYTES_MAX, FirstError, HttpStream};
 pub use ipnet::IpNet;

@@ -1,7 +1,69 @@
 //! The options after the `#` of a check or a receiver, as in `#name=shop&timeout=10s`.
 
+use std::fmt;
+
+use canary_core::Secret;
+
 /// Longer names aren't quoted in errors, because they may be a misplaced secret.
 const NAME_CHARS_MAX: usize = 24;
+
+/// Names and values, in the order in which they were given. A name may repeat.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub struct Options(Vec<(String, Option<Secret>)>);
+
+impl Options {
+    /// Adds an option.
+    pub fn push(&mut self, name: &str, value: &str) {
+        self.0.push((name.to_owned(), Some(value.into())));
+    }
+
+    /// Adds a part that has no `=`, such as the `/login` of an address from a browser.
+    pub fn push_bare(&mut self, name: &str) {
+        self.0.push((name.to_owned(), None));
+    }
+
+    /// All of them. A part that has no `=` has no value.
+    pub fn written(&self) -> impl Iterator<Item = (&str, Option<&str>)> {
+        self.0.iter().map(|(name, value)| (name.as_str(), value.as_ref().map(Secret::reveal)))
+    }
+
+    /// The same, with an empty value for such a part.
+    pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.written().map(|(name, value)| (name, value.unwrap_or_default()))
+    }
+
+    /// The values of one option.
+    pub fn all(&self, name: &str) -> impl Iterator<Item = &str> {
+        self.iter().filter(move |(given, _)| *given == name).map(|(_, value)| value)
+    }
+
+    /// The value that counts for an option that only takes one.
+    pub fn last(&self, name: &str) -> Option<&str> {
+        self.all(name).last()
+    }
+
+    /// Removes an option, and returns its values.
+    pub fn take(&mut self, name: &str) -> Vec<String> {
+        let values = self.all(name).map(str::to_owned).collect();
+        self.0.retain(|(given, _)| given != name);
+        values
+    }
+}
+
+impl<'a> FromIterator<(&'a str, &'a str)> for Options {
+    fn from_iter<T: IntoIterator<Item = (&'a str, &'a str)>>(all: T) -> Self {
+        let mut options = Self::default();
+        all.into_iter().for_each(|(name, value)| options.push(name, value));
+        options
+    }
+}
+
+impl fmt::Debug for Options {
+    /// Even a name may be a misplaced secret.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "({} options)", self.0.len())
+    }
+}
 
 /// One option. The one-line form, the keys of a table and the JSON Schema all come from these.
 #[derive(Clone, Copy, Debug)]

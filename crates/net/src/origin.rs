@@ -11,7 +11,6 @@ use http::Uri;
 use http_body_util::Full;
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
-use percent_encoding::percent_decode_str;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use tokio::net::TcpStream;
@@ -20,11 +19,13 @@ use tokio_rustls::client::TlsStream;
 
 use crate::Stream;
 use crate::connect::connect_first;
+use crate::definition::Definition;
+use crate::options::Options;
 use crate::tls::Facts;
 
 /// `http://HOST[:PORT][/PATH][#OPTIONS]`, or the same with `https`. Only
 /// [`Origin::of_mail_server`] accepts other schemes.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct Origin {
     uri: Uri,
     scheme: &'static str,
@@ -35,8 +36,7 @@ pub struct Origin {
     address: Option<SocketAddr>,
     /// Whether the path is a secret, as in the webhooks of chat tools.
     hides_path: bool,
-    /// The names and values in the fragment.
-    options: Vec<(String, String)>,
+    options: Options,
 }
 
 /// Why a text is not a valid [`Origin`].
@@ -100,19 +100,28 @@ impl FromStr for Origin {
     type Err = OriginError;
 
     fn from_str(text: &str) -> Result<Self, OriginError> {
-        Self::parse(text, [("http", 80), ("https", 443)])
+        Self::new(&Definition::parse(text))
     }
 }
 
 impl Origin {
+    /// An HTTP server.
+    ///
+    /// # Errors
+    ///
+    /// If the address isn't an `http` or `https` URL.
+    pub fn new(definition: &Definition) -> Result<Self, OriginError> {
+        Self::parse(definition, [("http", 80), ("https", 443)])
+    }
+
     /// Reads `smtp://HOST[:PORT][#OPTIONS]`, or the same with `smtps`. Both are secure, the former
     /// by STARTTLS, unless it has the option `tls=off`.
     ///
     /// # Errors
     ///
     /// If the text has another form.
-    pub fn of_mail_server(text: &str) -> Result<Self, OriginError> {
-        let mut server = match Self::parse(text, [("smtp", 587), ("smtps", 465)]) {
+    pub fn of_mail_server(definition: &Definition) -> Result<Self, OriginError> {
+        let mut server = match Self::parse(definition, [("smtp", 587), ("smtps", 465)]) {
             Ok(server) if server.path() == "/" => server,
             Err(OriginError::UserInfo) => return Err(OriginError::UserInfo),
             _ => return Err(OriginError::Mail),
@@ -123,11 +132,14 @@ impl Origin {
     }
 
     /// `schemes` has the plain scheme and the secure one, each with its default port.
-    fn parse(text: &str, schemes: [(&'static str, u16); 2]) -> Result<Self, OriginError> {
+    fn parse(
+        definition: &Definition,
+        schemes: [(&'static str, u16); 2],
+    ) -> Result<Self, OriginError> {
+        let text = definition.address().reveal();
         if has_login(text) {
             return Err(OriginError::UserInfo);
         }
-        let (text, fragment) = text.split_once('#').unwrap_or((text, ""));
         let uri: Uri = match text.split_once('?') {
             // A request needs a path before its query.
             Some((start, query)) if start.matches('/').count() == 2 => {
@@ -152,11 +164,7 @@ impl Origin {
             None if rest.is_empty() => default_port,
             None => return Err(OriginError::Form),
         };
-        let options = fragment.split('&').filter(|option| !option.is_empty()).map(|option| {
-            let (name, value) = option.split_once('=').unwrap_or((option, ""));
-            (name.to_owned(), percent_decode_str(value).decode_utf8_lossy().into_owned())
-        });
-        let options = options.collect();
+        let options = definition.options().clone();
         Ok(Self { scheme, is_secure, host, port, uri, address: None, hides_path: false, options })
     }
 }
@@ -166,6 +174,12 @@ impl fmt::Display for Origin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let path = if self.hides_path { "" } else { self.uri.path() };
         write!(f, "{}://{}{path}", self.scheme, self.authority())
+    }
+}
+
+impl fmt::Debug for Origin {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
     }
 }
 
@@ -205,14 +219,14 @@ impl Origin {
         self.uri.path_and_query().map_or("/", |path| path.as_str())
     }
 
-    /// The names and values in the fragment, as in `#status=401&timeout=10s`. They are never sent.
-    pub fn options(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.options.iter().map(|(name, value)| (name.as_str(), value.as_str()))
+    /// Its options, as in `#status=401&timeout=10s`. They are never sent.
+    pub fn options(&self) -> &Options {
+        &self.options
     }
 
     /// The last value of an option.
     pub fn option(&self, name: &str) -> Option<&str> {
-        self.options().filter(|(given, _)| *given == name).last().map(|(_, value)| value)
+        self.options.last(name)
     }
 
     /// The address that [`Self::at`] has set.

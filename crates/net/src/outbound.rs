@@ -193,7 +193,7 @@ pub fn token(url: &Origin) -> Result<Option<Token>, String> {
 ///
 /// If it has another one.
 pub fn review(url: &Origin, known: &[OptionSpec]) -> Result<Vec<String>, String> {
-    let mut options = url.options().filter(|(_, value)| !value.is_empty());
+    let mut options = url.options().iter().filter(|(_, value)| !value.is_empty());
     if let Some((name, _)) =
         options.find(|(name, _)| !known.iter().any(|spec| spec.is_called(name)))
     {

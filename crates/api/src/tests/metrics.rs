@@ -2,6 +2,7 @@
 
 use canary_core::reach::{Rule, RuleKind, Rules};
 use canary_core::{BothEnds, KernelTiming, Secured};
+use canary_net::Definition;
 
 use super::*;
 
@@ -174,8 +175,10 @@ async fn the_reference_of_metrics_is_what_is_served() {
     let receiver = "http://collector:4318/v1/metrics".parse().unwrap();
     let push =
         Push { protocol, receiver, interval, credentials: Live::default(), tls: Live::default() };
-    let alerts =
-        Some(canary_delivery::alerts::AlertReceiver::new("http://alertmanager:9093").unwrap());
+    let alerts = Some(
+        canary_delivery::alerts::AlertReceiver::new(&Definition::parse("http://alertmanager:9093"))
+            .unwrap(),
+    );
     let api = Api::showing(Content { pushes: vec![push], alerts, ..Content::default() });
     // Labels are read from series. So this bot needs a certificate, a lost packet, a slow pair and
     // an open incident, and it has to answer a request and send metrics.

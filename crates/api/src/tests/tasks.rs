@@ -1,5 +1,6 @@
 //! Tests of the tasks that run beside the API port.
 
+use canary_net::Definition;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
@@ -48,7 +49,8 @@ impl Source for BrokenAlerts {
 async fn the_api_ends_if_the_sender_of_alerts_fails() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}/alerts", listener.local_addr().unwrap());
-    let alerts = Some(canary_delivery::alerts::AlertReceiver::new(&url).unwrap());
+    let alerts =
+        Some(canary_delivery::alerts::AlertReceiver::new(&Definition::parse(&url)).unwrap());
     let config = Config::new(Guard::default(), Content { alerts, ..Content::default() }, "1.2.3");
     let source = Arc::new(BrokenAlerts(Mesh::new(snapshot(0, REFUSED))));
 

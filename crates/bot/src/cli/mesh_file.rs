@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use canary_client::local_bot::Access;
 use canary_config::sources::SettingError;
-use canary_config::tables::{Variables, schema};
-use canary_config::{mesh_file, time};
+use canary_config::tables::schema;
+use canary_config::{Variables, mesh_file, time};
 use canary_daemon::log;
 use canary_queries::json::{MeshFile, Revision};
 use clap::{Arg, ArgMatches, Command};

@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use canary_client::{AskError, local_bot};
 use canary_config::shown;
 use canary_config::sources::SettingError;
+use canary_net::Definition;
 use canary_net::tls::{Material, Materials, Mode};
 use canary_node::{CheckSetting, TlsUse, Trial};
 use clap::ArgMatches;
@@ -23,7 +24,9 @@ pub(super) fn is_check(text: &str) -> bool {
 pub(super) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let mut checks = Vec::new();
     for text in matches.get_many::<String>("target").into_iter().flatten() {
-        match canary_config::check(text).and_then(|check| check.review().map(|_| check)) {
+        match canary_config::check(&Definition::parse(text))
+            .and_then(|check| check.review().map(|_| check))
+        {
             Ok(check) => checks.push(check),
             Err(why) => {
                 return Ok(refuse(&[SettingError(format!("{:?} is invalid: {why}", shown(text)))]));

@@ -2,11 +2,13 @@
 
 use std::fmt::Write as _;
 
+use canary_config::Subject;
 use canary_config::flags::{FLAGS, Flag, Key, ValueKind, with_headings};
-use canary_config::named_files::counted;
-use canary_config::sources::{Given, Sources};
+use canary_config::sources::{Given, Origin, Sources};
 use canary_delivery::alerts::AlertReceiver;
 use canary_delivery::alerts::receiver_label;
+use canary_delivery::alerts::watchdog::Watchdog;
+use canary_net::Definition;
 use canary_net::origin::has_login;
 use canary_node::CheckSetting;
 use serde_json::json;
@@ -50,42 +52,54 @@ pub(crate) fn sample() -> String {
 
 /// Every setting with its value and its source.
 pub(crate) fn list(sources: &Sources) -> List {
-    let entry = |flag: &Flag, given: Option<&Given>| {
-        let value = given.map_or_else(|| flag.default.to_owned(), |given| shown(flag, given));
-        let origin = given.map_or_else(|| "default".to_owned(), |given| given.origin.to_string());
-        let entry = json!({ "setting": flag.name, "value": value, "from": origin });
-        (vec![flag.name.to_owned(), value, origin], entry)
-    };
-    let mut all = Vec::new();
+    let mut rows = Vec::new();
     for flag in FLAGS {
-        all.push(entry(flag, sources.get(flag.key)));
-        let additions = sources.all(flag.key).skip(sources.get(flag.key).iter().count());
-        all.extend(additions.map(|added| entry(flag, Some(added))));
+        let given = sources.get(flag.key);
+        if given.is_none() {
+            rows.push([flag.name.to_owned(), flag.default.to_owned(), "default".to_owned()]);
+        }
+        match Subject::of(flag.key) {
+            Some(subject) => rows.extend(sources.declared(subject).iter().map(|declared| {
+                let values = declared.definitions.iter().map(|of| shown_entry(subject, of));
+                row(flag, values, &declared.origin)
+            })),
+            None => rows.extend(given.map(|given| row(flag, shown(flag, given), &given.origin))),
+        }
     }
-    let (rows, entries): (Vec<_>, _) = all.into_iter().unzip();
-    List::of(&["SETTING", "VALUE", "FROM"], rows.into_iter(), entries)
+    let entries = rows
+        .iter()
+        .map(|[name, value, from]| json!({ "setting": name, "value": value, "from": from }));
+    let entries = entries.collect();
+    List::of(&["SETTING", "VALUE", "FROM"], rows.into_iter().map(Vec::from), entries)
 }
 
-fn shown(flag: &Flag, given: &Given) -> String {
+fn row(flag: &Flag, values: impl IntoIterator<Item = String>, origin: &Origin) -> [String; 3] {
+    [flag.name.to_owned(), Vec::from_iter(values).join(","), origin.to_string()]
+}
+
+fn shown(flag: &Flag, given: &Given) -> Vec<String> {
     if flag.key.is_secret() {
-        return HIDDEN.to_owned();
+        return vec![HIDDEN.to_owned()];
     }
-    let values = counted(flag, given).iter().map(|value| match flag.kind {
-        // The path of a webhook is a secret.
-        _ if flag.key == Key::AlertUrl => AlertReceiver::new(value)
-            .map_or_else(|_| HIDDEN.to_owned(), |receiver| receiver_label(&receiver)),
-        _ if flag.key == Key::WatchdogUrl => {
-            canary_delivery::alerts::watchdog::Watchdog::new(value)
-                .map_or_else(|_| HIDDEN.to_owned(), |watchdog| watchdog.url.to_string())
-        }
-        _ if flag.key == Key::Check && value.contains("hide=") => value
-            .parse()
-            .map_or_else(|_| HIDDEN.to_owned(), |check: CheckSetting| check.to_string()),
+    let values = given.counted(flag).iter().map(|value| match flag.kind {
         // Without a scheme this is no URL, but it may still contain a password.
         ValueKind::Url if !value.contains("://") => HIDDEN.to_owned(),
         _ => without_password(value),
     });
-    values.collect::<Vec<_>>().join(",")
+    values.collect()
+}
+
+/// The path of a webhook or a watchdog is a secret, and that of a check may be.
+fn shown_entry(subject: Subject, definition: &Definition) -> String {
+    let shown = match subject {
+        Subject::Receiver => AlertReceiver::new(definition).ok().map(|of| receiver_label(&of)),
+        Subject::Watchdog => Watchdog::new(definition).ok().map(|of| of.url.to_string()),
+        _ if definition.line().reveal().contains("hide=") => {
+            CheckSetting::new(definition).ok().map(|check| check.to_string())
+        }
+        _ => Some(without_password(definition.line().reveal())),
+    };
+    shown.unwrap_or_else(|| HIDDEN.to_owned())
 }
 
 /// Removes the parts of a URL that may be secret: user and password, query and fragment. Any other

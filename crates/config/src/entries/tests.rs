@@ -1,4 +1,5 @@
 use canary_core::{Incarnation, Instance, Labels, MeshName};
+use canary_net::Definition;
 
 use super::*;
 
@@ -23,7 +24,9 @@ fn checks(lines: &[&str]) -> Entries {
 }
 
 fn receivers(lines: &[&str]) -> Entries {
-    let receivers = lines.iter().map(|line| AlertReceiver::new(line).unwrap().identified(None));
+    let receivers = lines
+        .iter()
+        .map(|line| AlertReceiver::new(&Definition::parse(line)).unwrap().identified(None));
     Entries { receivers: receivers.collect(), ..Entries::default() }
 }
 

@@ -3,7 +3,8 @@ use std::path::PathBuf;
 use canary_node::CheckSetting;
 
 use super::*;
-use crate::tables::shown;
+use crate::shown;
+use crate::subject::definition;
 
 const SAMPLE: &str = include_str!("../../../../examples/mesh.toml");
 
@@ -78,7 +79,8 @@ fn what_people_see_has_no_secret_and_can_be_applied_again() {
         let printed = shown::toml(&first);
         assert!(!format!("{printed}{first:?}").contains("hush"), "{printed}");
         assert_eq!(document(&printed).unwrap(), first);
-        let checks = first.checks.iter().map(|check| check.line().parse::<CheckSetting>().unwrap());
+        let checks =
+            first.checks.iter().map(|check| CheckSetting::new(&definition(check)).unwrap());
         assert!(checks.into_iter().all(|check| !check.check().as_str().contains("hush")));
     }
 }
@@ -109,7 +111,10 @@ fn a_table_is_the_same_check_as_its_one_line_form() {
         ("target = 'ping:gate'\nevery = '1m'\nfrom = ['zone=a']", "ping:gate#every=60s"),
     ] {
         let entry = document(&format!("[[check]]\n{table}")).unwrap().checks.remove(0);
-        let [one, other] = [&entry.line(), line].map(|of| of.parse::<CheckSetting>().unwrap());
+        let (one, other) = (
+            CheckSetting::new(&definition(&entry)).unwrap(),
+            line.parse::<CheckSetting>().unwrap(),
+        );
         assert!(one.check() == other.check() && one.does_the_same_as(&other), "{line}");
     }
 }

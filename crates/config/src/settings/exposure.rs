@@ -4,6 +4,7 @@ use canary_net::tls::{ClientAuth, Mode};
 
 use crate::flags::Key;
 use crate::sources::{SettingError, Sources};
+use crate::subject::Subject;
 
 /// Who can join a bot's mesh, and what they get.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -100,6 +101,9 @@ impl Exposure<'_> {
     }
 
     fn has(&self, key: Key) -> bool {
-        self.sources.all(key).any(|given| !given.values.is_empty())
+        match Subject::of(key) {
+            Some(subject) => !self.sources.definitions(subject).is_empty(),
+            None => self.sources.get(key).is_some_and(|given| !given.values.is_empty()),
+        }
     }
 }

@@ -6,7 +6,6 @@ use std::path::Path;
 
 use super::Parser;
 use crate::flags::{FLAGS, Flag, Key, ValueKind};
-use crate::named_files::counted;
 use crate::parse::unit_to_check;
 use crate::settings::exposure::MeshAccess;
 use crate::sources::{Given, Origin, SettingError};
@@ -35,7 +34,7 @@ impl Parser<'_> {
                 self.lint_urls(given);
             } else if !flag.key.is_secret() {
                 // Secrets are checked where they are read.
-                for value in counted(flag, given) {
+                for value in given.counted(flag) {
                     self.lint_value(flag, given, value);
                 }
             }
@@ -91,7 +90,7 @@ impl Parser<'_> {
             }
             ValueKind::Number => lint_thousands(value).or_else(|| lint_text(value)),
             // In a rule, # starts the limits.
-            ValueKind::Rule => lint_text(value.split_once('#').map_or(value, |(pairs, _)| pairs)),
+            ValueKind::Rule => lint_text(canary_core::one_line::address(value)),
             _ => lint_text(value),
         };
         if let Some(warning) = warning {
@@ -209,9 +208,8 @@ mod tests {
         for flag in FLAGS.iter().filter(|flag| flag.key != Key::Config) {
             for comment in [" # first", "\t#first"] {
                 let value = if flag.has_default_value() { flag.default } else { "owl" };
-                let mut sources = Sources::default();
                 let line = format!("{}={value}{comment}", flag.variable());
-                sources.add_variables(Path::new("environment"), &line);
+                let sources = Sources::of_variable_file(Path::new("environment"), &line);
                 let said = match Settings::parse(&sources, Vec::new()) {
                     Ok(settings) => settings.warnings,
                     Err(problems) => problems.into_iter().map(|problem| problem.0).collect(),

@@ -6,18 +6,15 @@ use std::time::Duration;
 
 use canary_api::{Content, HistoryConfig, Metrics, MetricsLevel};
 use canary_core::NodeName;
-use canary_delivery::alerts::AlertReceiver;
-use canary_delivery::alerts::watchdog::Watchdog;
 use canary_delivery::push::PushProtocol;
 use canary_net::origin::{Origin, OriginError};
 use canary_net::tls::{Material, Materials, Mode};
 
 use super::{Destination, LogSettings, Parser};
 use crate::certificate_expiry;
-use crate::entries::verify_filters;
 use crate::flags::Key;
 use crate::parse::{self, time};
-use crate::sources::Given;
+use crate::sources;
 use crate::tokens::{Purpose, TokenSource};
 
 /// The default size of a history on disk: weeks of 200 hosts.
@@ -118,61 +115,14 @@ impl Parser<'_> {
                     self.warn_of_plain_text(file, &credentials, &origin);
                     destinations.push(Destination { protocol, origin, interval, credentials });
                 }
-                Err(error) => self.no_url(&given, &value, &error, file),
+                Err(error) => self.no_url(&given.origin, &value, &error, file),
             }
         }
         destinations
     }
 
-    /// The receivers of alerts, with the credentials for the first one.
-    pub(super) fn alerts(&mut self) -> Option<(AlertReceiver, TokenSource)> {
-        const FILE: Key = Key::AlertTokenFile;
-        let credentials = self.receiver_credentials(Key::AlertUrl, FILE);
-        let mut all = Vec::new();
-        for given in self.sources.all(Key::AlertUrl) {
-            for value in &given.values {
-                match AlertReceiver::new(value) {
-                    Ok(receiver) => all.push(receiver),
-                    Err(error) => self.no_url(given, value, &error, FILE),
-                }
-            }
-        }
-        let given = self.sources.all(Key::AlertUrl).next()?.clone();
-        let receiver = all.into_iter().reduce(AlertReceiver::and)?;
-        self.warn_of_plain_text(FILE, &credentials, receiver.url());
-        match receiver.review(credentials.file.is_some()) {
-            Ok(warnings) => self.warnings.extend(warnings),
-            Err(why) => self.problem(&given, why),
-        }
-        Some((receiver, credentials))
-    }
-
-    /// Only for a bot without a mesh file, which could supply the receiver for everything else.
-    pub(super) fn need_sound_filters(&mut self, receivers: Option<&AlertReceiver>) {
-        if let Err(why) = verify_filters(receivers.into_iter().flat_map(AlertReceiver::all))
-            && let Some(given) = self.sources.all(Key::AlertUrl).next().cloned()
-        {
-            self.problem(&given, why);
-        }
-    }
-
-    pub(super) fn watchdog(&mut self) -> Option<Watchdog> {
-        let (given, value) = self.given(Key::WatchdogUrl)?;
-        let watchdog = Watchdog::new(&value).map_err(|error| match error {
-            OriginError::UserInfo => {
-                format!("{error}; put the credentials in a file and add #token-file=PATH")
-            }
-            _ => format!("invalid URL: {}", parse::why_no_url(&value, &error)),
-        });
-        match watchdog.clone().and_then(|watchdog| watchdog.review()) {
-            Ok(warnings) => self.warnings.extend(warnings),
-            Err(why) => self.problem(&given, why),
-        }
-        watchdog.ok()
-    }
-
     /// The credentials in `file` for the server at the setting `url`.
-    fn receiver_credentials(&mut self, url: Key, file: Key) -> TokenSource {
+    pub(super) fn receiver_credentials(&mut self, url: Key, file: Key) -> TokenSource {
         let Some((given, path)) = self.given(file) else { return TokenSource::default() };
         let credentials = TokenSource {
             file: Some(path.into()),
@@ -194,7 +144,12 @@ impl Parser<'_> {
         }
     }
 
-    fn warn_of_plain_text(&mut self, file: Key, credentials: &TokenSource, origin: &Origin) {
+    pub(super) fn warn_of_plain_text(
+        &mut self,
+        file: Key,
+        credentials: &TokenSource,
+        origin: &Origin,
+    ) {
         if credentials.file.is_some() && origin.scheme() == "http" {
             self.warnings.push(format!(
                 "--{file}: the credentials are sent to {origin} in plain text; use https"
@@ -203,13 +158,19 @@ impl Parser<'_> {
     }
 
     /// Reports a text that is no URL. It may contain a key, so the message does not repeat it.
-    fn no_url(&mut self, given: &Given, value: &str, error: &OriginError, file: Key) {
+    pub(super) fn no_url(
+        &mut self,
+        origin: &sources::Origin,
+        value: &str,
+        error: &OriginError,
+        file: Key,
+    ) {
         let why = match error {
             OriginError::UserInfo => format!("{error}; pass the credentials with --{file}"),
             OriginError::Form => format!("invalid URL: {}", parse::why_no_url(value, error)),
             OriginError::Mail => format!("invalid URL: {error}"),
         };
-        self.problem(given, why);
+        self.problem_at(origin, why);
     }
 
     /// The authorities to trust at the receivers of metrics and alerts, and at checked URLs. They are

@@ -5,12 +5,14 @@ use std::collections::BTreeMap;
 use std::io::Read as _;
 use std::path::Path;
 
+use canary_core::Secret;
 use toml::Spanned;
 use toml::de::{DeArray, DeString, DeTable, DeValue, Error};
 
-use super::{Given, Origin, SettingError, did_you_mean, values};
+use super::{Declared, Given, Origin, SettingError, Sources, did_you_mean, values};
 use crate::flags::{FLAGS, Flag, FlagValues, Key, ValueKind};
-use crate::tables::{Resolver, Subject};
+use crate::subject::{self, Subject};
+use crate::tables::Resolver;
 use crate::text::{SourceKind, trimmed};
 
 /// Largest configuration file in bytes. A larger file is refused, because it is probably not a
@@ -25,14 +27,14 @@ const ERRORS_READ_MAX: usize = 2 * FLAGS.len();
 #[derive(Clone, Debug)]
 pub(super) struct Excerpt {
     first_line: usize,
-    text: String,
+    text: Secret,
 }
 
 impl Excerpt {
     /// The line with this entry of a list. The first line if the entry is written with escapes.
     pub(super) fn line_of(&self, entry: &str) -> usize {
         let has_it = |line: &str| line.split([',', '"', '\'']).any(|part| trimmed(part) == entry);
-        self.first_line + self.text.lines().position(has_it).unwrap_or(0)
+        self.first_line + self.text.reveal().lines().position(has_it).unwrap_or(0)
     }
 }
 
@@ -98,9 +100,8 @@ pub(crate) fn not_a_table(key: &str) -> String {
 
 /// The `[[check]]` and `[[receiver]]` tables of a bot's own file.
 #[derive(Clone, Debug, Default)]
-pub struct Tables {
-    /// The entries in the one-line form.
-    pub given: Vec<(Key, Given)>,
+pub(crate) struct Tables {
+    pub(crate) declared: Vec<Declared>,
     /// A mistake in a table doesn't stop commands from finding the bot, so these are kept apart.
     pub(crate) problems: Vec<SettingError>,
 }
@@ -136,36 +137,51 @@ impl Tables {
                 return true;
             }
         };
-        let (mut lines, mut rest, count) = (Vec::new(), DeArray::new(), items.len());
+        let (mut definitions, mut rest, count) = (Vec::new(), DeArray::new(), items.len());
         for item in items {
             if subject == Subject::Check && !item.get_ref().is_table() {
                 rest.push(item);
                 continue;
             }
             match Resolver::of_local(path).entry(subject, item.get_ref()) {
-                Ok(entry) => lines.push(entry.line()),
+                Ok(entry) => definitions.push(subject::definition(&entry)),
                 Err(why) => problem(item.span().start, format!("invalid {key}: {why}")),
             }
         }
         let has_tables = rest.len() < count || subject == Subject::Receiver;
         *value.get_mut() = DeValue::Array(rest);
-        if !lines.is_empty() {
+        if !definitions.is_empty() {
             let origin = Origin::Table(path.to_owned(), subject);
-            self.given.extend(subject.key().map(|key| (key, Given { values: lines, origin })));
+            self.declared.push(Declared { subject, definitions, origin });
         }
         has_tables
     }
 }
 
-/// The settings of one of a file's [`parts`]. Errors are added to `problems`, and the remaining
-/// settings are still checked.
-pub(super) fn settings(
-    path: &Path,
-    text: &str,
-    tables: &mut Tables,
-    problems: &mut Vec<SettingError>,
-    warnings: &mut Vec<String>,
-) -> Vec<(&'static Flag, Vec<String>, Excerpt)> {
+impl Sources {
+    /// The settings of a file. Errors are added to `problems`, and the remaining settings are still
+    /// checked.
+    pub fn of_file(path: &Path, problems: &mut Vec<SettingError>) -> Self {
+        let text = read(path).unwrap_or_else(|what| {
+            problems
+                .push(SettingError(format!("the configuration file {} {what}", path.display())));
+            String::new()
+        });
+        Self::of_text(path, &text, problems)
+    }
+
+    /// The same for its text.
+    pub fn of_text(path: &Path, text: &str, problems: &mut Vec<SettingError>) -> Self {
+        let mut layer = Self::default();
+        for part in parts(text) {
+            layer.add_below(layer_of(path, &part, problems));
+        }
+        layer
+    }
+}
+
+/// The settings of one of a file's [`parts`].
+fn layer_of(path: &Path, text: &str, problems: &mut Vec<SettingError>) -> Sources {
     let mut problem = |what: String| {
         problems.push(SettingError(format!("the configuration file {} {what}", path.display())));
     };
@@ -174,9 +190,9 @@ pub(super) fn settings(
         mistakes.into_iter().for_each(&mut problem);
         DeTable::new()
     });
-    let mut settings = Vec::new();
+    let mut layer = Sources::default();
     for (key, mut value) in table.into_iter().take(ERRORS_READ_MAX) {
-        let has_tables = tables.take(key.get_ref(), &mut value, path, text);
+        let has_tables = layer.tables.take(key.get_ref(), &mut value, path, text);
         if has_tables && value.get_ref().as_array().is_some_and(|rest| rest.is_empty()) {
             continue;
         }
@@ -221,7 +237,7 @@ pub(super) fn settings(
                     && flag.kind == ValueKind::Name
                     && values.first().is_some_and(|read| read != number.as_str())
                 {
-                    warnings.push(format!(
+                    layer.warnings.push(format!(
                         "{} in {}: TOML reads the number {} as {}; put it in quotes",
                         flag.name,
                         path.display(),
@@ -231,8 +247,10 @@ pub(super) fn settings(
                 }
                 // The excerpt of a secret would be one more copy of it.
                 let written = text.get(value.span()).filter(|_| !flag.key.is_secret());
-                let text = written.unwrap_or_default().to_owned();
-                settings.push((flag, values, Excerpt { first_line: line, text }));
+                let text = written.unwrap_or_default();
+                layer.excerpts.insert(flag.key, Excerpt { first_line: line, text: text.into() });
+                let origin = Origin::File(path.to_owned(), flag.key);
+                layer.given.insert(flag.key, Given { values, origin });
             }
             Err(what) => {
                 let (name, example) = (flag.name, flag.example());
@@ -240,7 +258,7 @@ pub(super) fn settings(
             }
         }
     }
-    settings
+    layer
 }
 
 /// The entries of a list, or the value of any other setting. Otherwise returns what is wrong.

@@ -4,7 +4,7 @@ use canary_core::limits::{MESH_FILE_CHECKS_MAX, RULES_MAX};
 use canary_net::options::{OptionSpec, OptionValue};
 use serde_json::{Map, Value, json};
 
-use super::Subject;
+use crate::subject::Subject;
 use crate::windows::WINDOWS_MAX;
 
 /// The schema as text.

@@ -6,6 +6,7 @@ use std::time::Duration;
 use crate::identity::{Labels, NodeName, Record, is_invisible};
 use crate::limits::RULE_BYTES_MAX;
 use crate::util::hash::stable_hash;
+use crate::util::one_line;
 
 /// The arrows, each with its meaning. One that contains another comes first.
 const ARROWS: [(&str, Arrow); 5] = [
@@ -170,10 +171,10 @@ impl Rule {
         if text.len() > RULE_BYTES_MAX || text.chars().any(|c| c != '\t' && is_invisible(c)) {
             return Err(Problem::Text);
         }
-        let (text, limits) = match text.split_once('#') {
-            Some(_) if kind == RuleKind::Never => return Err(Problem::LimitsOfNever),
-            Some((text, limits)) => (text.trim(), Limits::read(limits)?),
-            None => (text, Limits::default()),
+        let (text, limits) = match one_line::split(text) {
+            (_, Some(_)) if kind == RuleKind::Never => return Err(Problem::LimitsOfNever),
+            (text, Some(limits)) => (text.trim(), Limits::read(limits)?),
+            (text, None) => (text, Limits::default()),
         };
         let (text, port) = split_port(kind, text)?;
         if port.is_some() && kind == RuleKind::Reach {

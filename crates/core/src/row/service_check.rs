@@ -13,6 +13,7 @@ use crate::row::cell::{Failure, PackError, Reader, TICK, put_varint};
 use crate::row::check_kind::CheckKind;
 use crate::row::{Frame, Row};
 use crate::util::hash::stable_hash;
+use crate::util::one_line;
 use crate::util::time::{Time, Wall};
 
 /// A check of a service outside the mesh, such as `tcp:db.example:5432`. Bots with the same text
@@ -54,7 +55,7 @@ impl ServiceCheck {
 
     /// The service: its address or name, or the whole URL.
     pub fn service(&self) -> &str {
-        let text = self.0.split('#').next().unwrap_or_default();
+        let text = one_line::address(&self.0);
         match self.kind() {
             CheckKind::Http | CheckKind::Other => text,
             _ => text.split_once(':').map_or(text, |(_, service)| service),
@@ -63,8 +64,7 @@ impl ServiceCheck {
 
     /// The name that the operator gave it.
     pub fn name(&self) -> Option<&str> {
-        let (_, options) = self.0.split_once('#')?;
-        options.rsplit('&').next()?.strip_prefix("name=").filter(|name| !name.is_empty())
+        one_line::options(&self.0).last()?.strip_prefix("name=").filter(|name| !name.is_empty())
     }
 
     /// The text without its name.
@@ -87,7 +87,7 @@ impl ServiceCheck {
     pub fn host(&self) -> &str {
         let service = self.service();
         let authority = service.split_once("://").map_or(service, |(_, rest)| rest);
-        let authority = authority.split(['/', '?', '#']).next().unwrap_or_default();
+        let authority = authority.split(['/', '?']).next().unwrap_or_default();
         let host = match authority.parse::<IpAddr>() {
             Ok(_) => authority,
             Err(_) if authority.ends_with(']') => authority,

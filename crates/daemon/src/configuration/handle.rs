@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 
 use canary_api::MeshFileSource;
-use canary_config::tables::shown;
+use canary_config::shown;
 use canary_insight::rollout::Stamp;
 use canary_net::{Boxed, Live, lock};
 use canary_node::{FileKeeper, Reader};
@@ -82,7 +82,7 @@ impl MeshFileSource for Handle {
             revision: revision.as_deref().map(described),
             next_revision: *next_number,
             text: revision.as_ref().map(|of| shown::toml(of.document())).unwrap_or_default(),
-            local_text: shown::toml(&local.document),
+            local_text: shown::toml(&local.document()),
             problems: applied.problems.iter().cloned().chain(overridden).collect(),
         }
     }

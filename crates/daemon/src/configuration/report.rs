@@ -104,7 +104,9 @@ pub(super) fn changes(
     }
     let has_other_key = before.local.admin_key != after.local.admin_key;
     let key = has_other_key.then(|| "changed admin-public-key".to_owned());
-    for changes in in_words(&before.local.document, &after.local.document).into_iter().chain(key) {
+    for changes in
+        in_words(&before.local.document(), &after.local.document()).into_iter().chain(key)
+    {
         let node = Some(snapshot.me.name.to_string());
         events.push(Event { node, ..announce(format!("local settings: {changes}"), snapshot) });
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use canary_config::entries::{self, Entries, Merged};
+use canary_config::identity::Identity as _;
 use canary_config::local::Local;
 use canary_core::limits::SERVICE_CHECKS_MAX;
 use canary_core::reach::{Need, Rules};
@@ -109,8 +110,7 @@ fn warnings(new: &Document, local: &Local, snapshot: &Snapshot) -> Vec<String> {
     for receiver in &own {
         let mut at_same_server =
             theirs.iter().filter(|of| of.url().authority() == receiver.url().authority());
-        if at_same_server.clone().next().is_some()
-            && !at_same_server.any(|of| entries::is_same_receiver(receiver, of))
+        if at_same_server.clone().next().is_some() && !at_same_server.any(|of| receiver.is_same(of))
         {
             warnings.push(format!(
                 "{} also has the local receiver {}, whose URL or secret isn't in the file; if \

@@ -52,7 +52,7 @@ pub(super) fn selection(url: &Origin) -> Result<Selection, String> {
 
 fn entries(url: &Origin, option: &str) -> Result<Vec<String>, String> {
     let mut entries = Vec::new();
-    for (_, text) in url.options().filter(|(name, _)| *name == option) {
+    for text in url.options().all(option) {
         entries.push(entry(text).map_err(|why| format!("{url}: invalid {option}; {why}"))?);
     }
     if entries.len() > ENTRIES_MAX {

@@ -114,7 +114,7 @@ pub(super) fn key(server: &Origin) -> String {
 }
 
 fn written_recipients(server: &Origin) -> impl Iterator<Item = &str> {
-    server.options().filter(|(name, _)| *name == TO.name).map(|(_, value)| value.trim())
+    server.options().all(TO.name).map(str::trim)
 }
 
 fn recipients(server: &Origin) -> Result<Vec<Address>, String> {

@@ -9,7 +9,7 @@ use canary_insight::Severity;
 use canary_net::options::{OptionSpec, OptionValue};
 use canary_net::origin::{Origin, OriginError};
 use canary_net::tls::Set;
-use canary_net::{Live, Token, Tokens, files, outbound};
+use canary_net::{Definition, Live, Token, Tokens, files, outbound};
 use canary_queries::json::ReceiverTest;
 
 use super::{audience, mail, telegram};
@@ -157,26 +157,27 @@ pub struct AlertReceiver {
 }
 
 impl AlertReceiver {
-    /// Reads a URL. If it has no path, or the path of Alertmanager's API, the receiver is an
-    /// Alertmanager. Otherwise it is a webhook, whose path counts as a secret. The fragment has
-    /// options, as in `#format=slack&token-file=PATH&page=URL`. For e-mail, use
-    /// `smtp://HOST:PORT#to=ADDRESS`.
+    /// If the URL has no path, or the path of Alertmanager's API, the receiver is an Alertmanager.
+    /// Otherwise it is a webhook, whose path counts as a secret. For e-mail, use `smtp://HOST:PORT`
+    /// and the option `to`.
     ///
     /// # Errors
     ///
-    /// If the text is no URL of an HTTP or mail server.
-    pub fn new(url: &str) -> Result<Self, OriginError> {
-        let scheme = url.split(':').next().unwrap_or_default().to_ascii_lowercase();
+    /// If the address is no URL of an HTTP or mail server.
+    pub fn new(definition: &Definition) -> Result<Self, OriginError> {
+        let address = definition.address().reveal();
+        let scheme = address.split(':').next().unwrap_or_default().to_ascii_lowercase();
         let is_mail = ["smtp", "smtps", "mailto"].contains(&scheme.as_str());
-        let origin = if is_mail { Origin::of_mail_server(url)? } else { url.parse()? };
+        let origin =
+            if is_mail { Origin::of_mail_server(definition)? } else { Origin::new(definition)? };
         let named = origin.option("format").and_then(AlertProtocol::named);
         let named = if is_mail { Some(AlertProtocol::Mail) } else { named };
         let protocol = named.unwrap_or_else(|| AlertProtocol::of(&origin));
         let url = match protocol {
             AlertProtocol::Alertmanager if origin.path() == "/" => {
-                let scheme = if origin.is_secure() { "https" } else { "http" };
-                let options = url.split_once('#').map_or("", |(_, options)| options);
-                format!("{scheme}://{}{ALERTMANAGER_PATH}#{options}", origin.authority()).parse()?
+                let url =
+                    format!("{}://{}{ALERTMANAGER_PATH}", origin.scheme(), origin.authority());
+                Origin::new(&Definition::new(&url, definition.options().clone()))?
             }
             AlertProtocol::Alertmanager if origin.path() == ALERTMANAGER_PATH => origin,
             _ => origin.with_secret_path(),

@@ -10,6 +10,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use canary_alerts::{AlertLabels, MessageKind, RoutedAlert};
 use canary_core::{MeshName, NodeName, Wall};
+use canary_net::Definition;
 use futures_util::FutureExt as _;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
@@ -26,22 +27,24 @@ fn the_path_of_the_url_tells_an_alertmanager_from_a_webhook() {
         ("https://chat/hooks/secret", Webhook, "/hooks/secret", "https://chat"),
         ("https://chat/?key=secret", Webhook, "/?key=secret", "https://chat"),
     ] {
-        let receiver = AlertReceiver::new(url).unwrap();
+        let receiver = AlertReceiver::new(&Definition::parse(url)).unwrap();
         assert_eq!((receiver.protocol, receiver.url.path()), (protocol, path), "{url}");
         assert_eq!(receiver.url.to_string(), shown, "{url}");
     }
-    assert!(AlertReceiver::new("am:9093").is_err());
+    assert!(AlertReceiver::new(&Definition::parse("am:9093")).is_err());
 }
 
 #[test]
 fn a_name_is_shown_but_does_not_change_which_receiver_it_is() {
-    let unnamed = AlertReceiver::new("https://chat/hooks/secret").unwrap();
+    let unnamed = AlertReceiver::new(&Definition::parse("https://chat/hooks/secret")).unwrap();
     for (options, label) in [
         ("name=oncall", "oncall (https://chat)"),
         ("name=on%20call%0A%1B", "on call (https://chat)"),
         ("name=", "https://chat"),
     ] {
-        let named = AlertReceiver::new(&format!("https://chat/hooks/secret#{options}")).unwrap();
+        let named =
+            AlertReceiver::new(&Definition::parse(&format!("https://chat/hooks/secret#{options}")))
+                .unwrap();
         assert_eq!(receiver_label(&named), label);
         assert_eq!(named.review(false), Ok(Vec::new()));
         assert_eq!(receivers_digest(Some(&named)), receivers_digest(Some(&unnamed)));
@@ -131,13 +134,17 @@ fn the_url_or_its_option_selects_the_format() {
         ("https://hook.example?key=x", Webhook),
         ("http://am:9093/#/alerts", Alertmanager),
     ] {
-        assert_eq!(AlertReceiver::new(url).unwrap().protocol, protocol, "{url}");
+        assert_eq!(
+            AlertReceiver::new(&Definition::parse(url)).unwrap().protocol,
+            protocol,
+            "{url}"
+        );
     }
 }
 
 #[test]
 fn options_that_cannot_work_or_are_unknown_are_refused() {
-    let review = |url: &str| AlertReceiver::new(url).unwrap().review(false);
+    let review = |url: &str| AlertReceiver::new(&Definition::parse(url)).unwrap().review(false);
     for (url, why) in [
         ("https://a/secret#format=irc", "use one of alertmanager, json, slack"),
         ("https://a/secret#page=canary", "use page=https://HOST/"),
@@ -209,7 +216,7 @@ async fn mock(
 
 fn with_token(url: &str) -> AlertReceiver {
     let tokens = canary_net::Tokens::new([canary_net::Token::new("the-key").unwrap()]);
-    AlertReceiver::new(url).unwrap().secured(Live::new(tokens), Live::default())
+    AlertReceiver::new(&Definition::parse(url)).unwrap().secured(Live::new(tokens), Live::default())
 }
 
 /// The colour that goes with the title of a test alert: yellow, or green once it's resolved.
@@ -418,7 +425,8 @@ async fn an_alert_fires_and_ends_by_the_clock_of_the_alertmanager() {
             };
             let message = Notification { labels, ..message::test(kind, &node, wall) };
             let from = Reporter { clock_behind_millis, ..Reporter::new(&mesh, &node, None) };
-            let receiver = AlertReceiver::new(&format!("http://{address}")).unwrap();
+            let receiver =
+                AlertReceiver::new(&Definition::parse(&format!("http://{address}"))).unwrap();
             receiver.send(&message, &from, "1", &mut Link::default()).await.unwrap();
             let alert = got.lock().unwrap().last().unwrap().json()[0].clone();
             let is_now = |at: &Value| {
@@ -437,7 +445,8 @@ async fn an_alert_fires_and_ends_by_the_clock_of_the_alertmanager() {
 
 #[test]
 fn receivers_have_one_order_on_all_bots_and_keep_their_secrets() {
-    let [one, other] = ["https://a/x", "https://b/x"].map(|url| AlertReceiver::new(url).unwrap());
+    let [one, other] = ["https://a/x", "https://b/x"]
+        .map(|url| AlertReceiver::new(&Definition::parse(url)).unwrap());
     let ids = |receivers: AlertReceiver| {
         Vec::from_iter(receiver_settings(Some(&receivers)).iter().map(|receiver| receiver.id))
     };
@@ -505,7 +514,9 @@ async fn requests_to_alertmanager(status: &'static str) -> Vec<(usize, bool)> {
         let incident = Arc::clone(&message.incident);
         message.routed.push(RoutedAlert { labels, incident, is_new: true, is_over: false });
     }
-    let receiver = AlertReceiver::new(&format!("http://{address}/am/api/v2/alerts")).unwrap();
+    let receiver =
+        AlertReceiver::new(&Definition::parse(&format!("http://{address}/am/api/v2/alerts")))
+            .unwrap();
     let from = Reporter::new(&mesh, &node, None);
     receiver.send(&message, &from, "1", &mut Link::default()).await.unwrap();
     let mut requests = Vec::new();
@@ -560,10 +571,12 @@ fn a_page_from_a_pod_says_how_to_reach_the_dashboard_and_keeps_its_page_url() {
 #[test]
 fn the_ids_of_receivers_never_change() {
     let url = "https://chat:8443/hooks/secret";
-    let receiver = AlertReceiver::new(&format!("{url}#format=slack&token-file=/t")).unwrap();
+    let receiver =
+        AlertReceiver::new(&Definition::parse(&format!("{url}#format=slack&token-file=/t")))
+            .unwrap();
     let settings = &receiver_settings(Some(&receiver))[0];
     assert_eq!(settings.id, 0xa76a_3869_d5a3_daff);
     assert_eq!(settings.ledger_file(), "alerts-ledger-f96ed10f389e4212");
     assert_eq!(receivers_digest(Some(&receiver)), 0xe5c6_ebf6);
-    assert_eq!(watchdog::Watchdog::new(url).unwrap().digest(), 0xd5a3_daff);
+    assert_eq!(watchdog::Watchdog::new(&Definition::parse(url)).unwrap().digest(), 0xd5a3_daff);
 }

@@ -7,7 +7,7 @@ use canary_core::stable_hash;
 use canary_net::options::OptionSpec;
 use canary_net::origin::{Origin, OriginError};
 use canary_net::tls::Set;
-use canary_net::{Alarm, Live, Tokens, outbound};
+use canary_net::{Alarm, Definition, Live, Tokens, outbound};
 use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 
 use super::delivery::reports_error;
@@ -33,13 +33,13 @@ impl Watchdog {
     /// The options of its URL.
     pub const OPTIONS: &[OptionSpec] = &[outbound::TOKEN_FILE];
 
-    /// Reads a URL, which may end with `#token-file=PATH`.
+    /// The watchdog at this URL.
     ///
     /// # Errors
     ///
-    /// If the text is no URL of an HTTP server.
-    pub fn new(url: &str) -> Result<Self, OriginError> {
-        Ok(Self { url: url.parse::<Origin>()?.with_secret_path(), tls: Live::default() })
+    /// If the address is no URL of an HTTP server.
+    pub fn new(definition: &Definition) -> Result<Self, OriginError> {
+        Ok(Self { url: Origin::new(definition)?.with_secret_path(), tls: Live::default() })
     }
 
     /// Verifies the options, and returns warnings.

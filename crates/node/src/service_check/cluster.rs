@@ -107,8 +107,9 @@ impl Cluster {
 
 /// The URL that shows whether the API server is ready. One that refuses the token answers, too.
 pub(super) fn readiness(address: &Target, token: &Path) -> Result<Page, MeasureError> {
-    let options = format!("status=200&status=401-403&token-file={}", token.display());
-    Page::internal(&format!("https://{address}/readyz#{options}"))
+    let token = token.to_string_lossy();
+    let options = [("status", "200"), ("status", "401-403"), ("token-file", &token)];
+    Page::internal(&format!("https://{address}/readyz"), &options)
 }
 
 async fn get(
@@ -116,7 +117,7 @@ async fn get(
     path: &str,
     attempt: &Attempt<'_>,
 ) -> Result<CheckReport, MeasureError> {
-    Page::internal(&format!("http://{address}/{path}"))?.request(&mut attempt.fork(None)).await
+    Page::internal(&format!("http://{address}/{path}"), &[])?.request(&mut attempt.fork(None)).await
 }
 
 async fn connect(address: SocketAddr) -> Result<CheckReport, MeasureError> {

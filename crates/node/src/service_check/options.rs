@@ -1,9 +1,8 @@
-//! The options after the `#` of a check.
+//! Verifies the options of a check, and reads those that several kinds have.
 
 use std::time::Duration;
 
-use canary_net::options::{OptionSpec, OptionValue};
-use percent_encoding::percent_decode_str;
+use canary_net::options::{self, OptionSpec, OptionValue};
 
 /// The default timeout, and the longest one. The next result must come before the last one is too old.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -22,59 +21,60 @@ pub(super) const SERVER_NAME: OptionSpec = OptionSpec::new(
     "Host name to ask for and verify, if it isn't the one in the target",
 );
 
-/// Names and percent-decoded values, in the order in which they were given.
+/// Options that the check's kind takes, each with a value.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Options(Vec<(String, String)>);
+pub(super) struct Options(options::Options);
 
 impl Options {
-    /// Reads a fragment that may have the `known` options.
-    pub(super) fn parse(
-        fragment: &str,
+    /// Refuses options that aren't among the `known` ones.
+    pub(super) fn new(
+        given: &options::Options,
         known: &[OptionSpec],
         is_url: bool,
     ) -> Result<Self, String> {
-        let mut options = Vec::new();
-        for option in fragment.split(['&', '#']).filter(|option| !option.is_empty()) {
-            let (name, value) = option.split_once('=').unwrap_or((option, ""));
+        let mut all = options::Options::default();
+        for (name, value) in given.written() {
             let is_known = known.iter().any(|spec| spec.is_called(name));
-            if !option.contains('=') {
-                let start = option.split([':', ' ']).next().unwrap_or_default();
-                if start != option && known.iter().any(|spec| spec.name == start) {
+            if value.is_none() {
+                let start = name.split([':', ' ']).next().unwrap_or_default();
+                if start != name && known.iter().any(|spec| spec.name == start) {
                     return Err(format!("the option {start} needs an =; use {start}=VALUE"));
                 }
+                let is_first = all.iter().next().is_none();
                 // As in an address that was copied from a browser: `#/login`.
-                if is_url && (options.is_empty() || option.starts_with('/')) {
-                    options.extend((!is_known).then(|| (name.to_owned(), String::new())));
+                if is_url && (is_first || name.starts_with('/')) {
+                    if !is_known {
+                        all.push_bare(name);
+                    }
                     continue;
                 }
-                if !is_known && !options.is_empty() {
+                if !is_known && !is_first {
                     let why = "an option has no =; write & in a value as %26, and # as %23";
                     return Err(why.to_owned());
                 }
             }
             if !is_known {
-                return Err(canary_net::options::unknown(name, known));
+                return Err(options::unknown(name, known));
             }
-            if value.is_empty() {
+            let Some(value) = value.filter(|value| !value.is_empty()) else {
                 return Err(format!("the option {name} needs a value; use {name}=VALUE"));
-            }
-            let value = percent_decode_str(value).decode_utf8_lossy().into_owned();
-            options.push((name.to_owned(), value));
+            };
+            all.push(name, value);
         }
-        Ok(Self(options))
+        Ok(Self(all))
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.0.iter().map(|(name, value)| (name.as_str(), value.as_str()))
+        self.0.iter()
     }
 
-    pub(super) fn all<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
-        self.iter().filter(move |(given, _)| *given == name).map(|(_, value)| value)
+    pub(super) fn all(&self, name: &str) -> impl Iterator<Item = &str> {
+        self.0.all(name)
     }
 
     /// Removes an option, and returns its values.
     pub(super) fn take(&mut self, name: &str) -> Vec<String> {
-        self.0.extract_if(.., |(given, _)| given == name).map(|(_, value)| value).collect()
+        self.0.take(name)
     }
 
     /// Reads the last value of an option. `advice` says which values are valid.
@@ -84,7 +84,7 @@ impl Options {
         advice: &str,
         parse: impl FnOnce(&str) -> Option<T>,
     ) -> Result<Option<T>, String> {
-        let Some(value) = self.all(name).last() else { return Ok(None) };
+        let Some(value) = self.0.last(name) else { return Ok(None) };
         parse(value).map(Some).ok_or_else(|| format!("invalid {name}; use {advice}"))
     }
 

@@ -1,4 +1,4 @@
-//! Reads one `--check`: its kind, the options that all kinds share, and the text by which all bots
+//! Reads the definition of a check: its kind, the options that all kinds share, and the text by which all bots
 //! know it.
 
 use std::collections::BTreeMap;
@@ -9,9 +9,9 @@ use std::sync::Arc;
 use canary_core::check_path::UP_ONLY;
 use canary_core::limits::{CHECK_INTERVALS, SERVICE_CHECK_BYTES_MAX, SERVICE_CHECKS_MAX};
 use canary_core::reach::{Side, read_limits};
-use canary_core::{CheckKind, Labels, Record, ServiceCheck, stable_hash};
+use canary_core::{CheckKind, Labels, Record, Secret, ServiceCheck, one_line, stable_hash};
 use canary_net::options::{OptionSpec, OptionValue};
-use canary_net::{files, outbound};
+use canary_net::{Definition, files, outbound};
 
 use super::host::NAME_SERVERS_MAX;
 use super::options::Options;
@@ -81,15 +81,14 @@ pub enum ChecksError {
     Alike(String),
 }
 
-/// One value of `--check`: a check with its name and options.
-#[derive(Clone, Debug)]
+/// A check with its name and options.
+#[derive(Clone)]
 pub struct CheckSetting {
     text: ServiceCheck,
     /// `None` for `host`, which stands for the services that the host relies on.
     probe: Option<Arc<dyn Probe>>,
-    /// What the text leaves out.
-    query: String,
-    hidden_path: String,
+    /// The target as it was written. The text leaves out its query, and perhaps its path.
+    address: Secret,
     options: Options,
     /// The nodes that run it. Empty for all.
     from: Vec<Side>,
@@ -99,8 +98,8 @@ pub struct CheckSetting {
 impl PartialEq for CheckSetting {
     fn eq(&self, other: &Self) -> bool {
         self.text == other.text
-            && self.query == other.query
-            && self.hidden_path == other.hidden_path
+            && self.query() == other.query()
+            && self.hidden_path() == other.hidden_path()
             && self.own_options() == other.own_options()
             && self.from == other.from
             && self.labels == other.labels
@@ -113,7 +112,7 @@ impl FromStr for CheckSetting {
     type Err = CheckError;
 
     fn from_str(text: &str) -> Result<Self, CheckError> {
-        Self::parse(text).map_err(CheckError)
+        Self::new(&Definition::parse(text))
     }
 }
 
@@ -124,37 +123,72 @@ impl fmt::Display for CheckSetting {
     }
 }
 
+impl fmt::Debug for CheckSetting {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
+
 fn kind_of(text: &str) -> Option<&'static Kind> {
     let text = text.to_ascii_lowercase();
     KINDS.iter().find(|kind| kind.schemes.iter().any(|scheme| text.starts_with(scheme)))
 }
 
 impl CheckSetting {
-    fn parse(given: &str) -> Result<Self, String> {
-        let (address, fragment) = given.split_once('#').unwrap_or((given, ""));
-        let query = address.split_once('?').unwrap_or_default().1.to_owned();
-        if address.eq_ignore_ascii_case("host") {
-            let mut options = Options::parse(fragment, &Self::options_of(address), false)?;
+    /// The check that a target and its options define.
+    ///
+    /// # Errors
+    ///
+    /// If either is invalid.
+    pub fn new(definition: &Definition) -> Result<Self, CheckError> {
+        Self::read(definition).map_err(CheckError)
+    }
+
+    fn read(definition: &Definition) -> Result<Self, String> {
+        let (address, target) = (definition.address().clone(), definition.address().reveal());
+        let known = Self::options_of(target);
+        if target.eq_ignore_ascii_case("host") {
+            let mut options = Options::new(definition.options(), &known, false)?;
             let from = take_from(&mut options)?;
-            let (text, hidden_path) = (published("host", "")?, String::new());
-            let labels = Labels::default();
-            return Ok(Self { text, probe: None, query, hidden_path, options, from, labels });
+            let (text, labels) = (published("host", "")?, Labels::default());
+            return Ok(Self { text, probe: None, address, options, from, labels });
         }
-        if canary_net::origin::has_login(given) {
+        if canary_net::origin::has_login(target) {
             return Err(canary_net::origin::OriginError::UserInfo.to_string());
         }
-        let kind = kind_of(address).ok_or_else(|| {
+        let kind = kind_of(target).ok_or_else(|| {
             format!("it is not a valid check; use host, {}", KINDS.map(|kind| kind.form).join(", "))
         })?;
-        let mut options =
-            Options::parse(fragment, &Self::options_of(address), address.contains("://"))?;
+        let mut options = Options::new(definition.options(), &known, target.contains("://"))?;
         let from = take_from(&mut options)?;
         let labels = take_labels(&mut options)?;
-        let probe = (kind.parse)(address, &options)?;
+        let probe = (kind.parse)(target, &options)?;
         let text = published(&probe.identity(), &common_options(&options)?.join("&"))?;
-        let is_hidden = options.all("hide").any(|part| part == "path");
-        let hidden_path = if is_hidden { address.to_owned() } else { String::new() };
-        Ok(Self { text, probe: Some(probe), query, hidden_path, options, from, labels })
+        Ok(Self { text, probe: Some(probe), address, options, from, labels })
+    }
+
+    fn query(&self) -> &str {
+        self.address.reveal().split_once('?').unwrap_or_default().1
+    }
+
+    fn hidden_path(&self) -> Option<&Secret> {
+        self.options.all("hide").any(|part| part == "path").then_some(&self.address)
+    }
+
+    /// Whether both go to the same place, however it's spelled and whatever they expect there. Pings
+    /// of two sizes count as two places, because they may get different results.
+    pub fn has_target_of(&self, other: &Self) -> bool {
+        self.target() == other.target()
+            && self.query() == other.query()
+            && self.options.all("size").eq(other.options.all("size"))
+    }
+
+    /// The target in its one spelling, without the query.
+    fn target(&self) -> String {
+        let address = self.address.reveal();
+        let bare =
+            kind_of(address).and_then(|kind| (kind.parse)(address, &Options::default()).ok());
+        bare.map_or_else(|| address.to_ascii_lowercase(), |probe| probe.identity())
     }
 
     /// The options that a check of this target takes. For an invalid target, those of every kind.
@@ -190,8 +224,8 @@ impl CheckSetting {
     /// their options, and the places of their files. This may read those files.
     pub fn does_the_same_as(&self, other: &Self) -> bool {
         self.text.without_name() == other.text.without_name()
-            && self.query == other.query
-            && self.hidden_path == other.hidden_path
+            && self.query() == other.query()
+            && self.hidden_path() == other.hidden_path()
             && self.comparable_options() == other.comparable_options()
     }
 
@@ -250,9 +284,8 @@ impl CheckSetting {
 
     /// The options that its text lacks.
     fn own_options(&self) -> Vec<(&str, &str)> {
-        let (_, published) = self.text.as_str().split_once('#').unwrap_or_default();
-        let names =
-            Vec::from_iter(published.split('&').filter_map(|option| option.split('=').next()));
+        let published = one_line::options(self.text.as_str());
+        let names = Vec::from_iter(published.filter_map(|option| option.split('=').next()));
         self.options.iter().filter(|(name, _)| !names.contains(name)).collect()
     }
 

@@ -11,12 +11,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use canary_core::{CheckReport, Failure, Target};
+use canary_net::Definition;
 use canary_net::options::{OptionSpec, OptionValue};
 use canary_net::origin::{Origin, OriginError, has_login};
 use canary_net::outbound::{self, Proxy};
 use futures_util::future::BoxFuture;
 use http::{HeaderMap, Method, StatusCode, header};
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use url::Url;
 
 use self::content::Expectations;
@@ -101,9 +101,9 @@ pub(super) struct Page {
 
 impl Page {
     /// A URL that the bot checks by itself, without a proxy.
-    pub(super) fn internal(text: &str) -> Result<Self, MeasureError> {
-        let (url, fragment) = text.split_once('#').unwrap_or((text, ""));
-        let page = Options::parse(&format!("redirects=off&{fragment}"), KIND.options, true)
+    pub(super) fn internal(url: &str, options: &[(&str, &str)]) -> Result<Self, MeasureError> {
+        let options = options.iter().copied().chain([("redirects", "off")]).collect();
+        let page = Options::new(&options, KIND.options, true)
             .and_then(|options| Self::parse(url, &options, |_| Ok(None)));
         page.map_err(MeasureError::Misconfigured)
     }
@@ -120,12 +120,11 @@ impl Page {
         if text.contains(char::is_whitespace) {
             return Err("a URL can't contain spaces; write them as %20".to_owned());
         }
-        let mut files = String::new();
-        for (name, path) in options.iter().filter(|(name, _)| name.ends_with("-file")) {
-            files += &format!("&{name}={}", utf8_percent_encode(path, NON_ALPHANUMERIC));
-        }
-        let written = format!("{text}#{files}").parse().or(format!("{url}#{files}").parse());
-        let written: Origin = written.map_err(|error: OriginError| error.to_string())?;
+        let [as_written, normalised] = [text, url.as_str()].map(|address| {
+            let files = options.iter().filter(|(name, _)| name.ends_with("-file"));
+            Origin::new(&Definition::new(address, files.collect()))
+        });
+        let written = as_written.or(normalised).map_err(|error| error.to_string())?;
         if options.all("hide").any(|part| !["path", "content"].contains(&part)) {
             return Err("invalid hide; use hide=path or hide=content".to_owned());
         }
@@ -162,7 +161,7 @@ impl Page {
 
     /// Its files may be on a mount that hangs.
     async fn files(&self, attempt: &Attempt<'_>) -> Result<Files, MeasureError> {
-        if self.written.options().next().is_none() {
+        if self.written.options().iter().next().is_none() {
             return Ok(Files::default());
         }
         let url = self.written.clone();

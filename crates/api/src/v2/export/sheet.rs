@@ -90,7 +90,7 @@ impl Sheet<'_> {
                 [
                     "Service".to_owned(),
                     String::new(),
-                    check.split('#').next().unwrap_or(check).to_owned(),
+                    canary_core::one_line::address(check).to_owned(),
                 ]
             }));
             rows.extend(self.hosts("Checked from", &services.nodes));

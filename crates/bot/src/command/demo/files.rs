@@ -4,8 +4,8 @@ use std::fs::{self, DirBuilder};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::PathBuf;
 
+use canary_config::Variables;
 use canary_config::mesh_file;
-use canary_config::tables::Variables;
 use canary_core::MeshName;
 use canary_mesh_file::{AdminKey, Header, Revision};
 

@@ -1,11 +1,13 @@
 //! The settings that are lists: checks, receivers and rules.
 
 use canary_config::flags::Key;
+use canary_config::identity::Identity;
 use canary_config::sources::{SettingError, Sources};
-use canary_core::ServiceCheck;
+use canary_core::one_line;
 use canary_core::reach::{Rule, RuleKind};
-use canary_delivery::alerts::AlertReceiver;
-use canary_delivery::alerts::{receiver_label, receiver_name};
+use canary_delivery::alerts::{AlertReceiver, receiver_label};
+use canary_net::Definition;
+use canary_net::options::Options;
 use canary_node::CheckSetting;
 
 use crate::text::printable;
@@ -47,17 +49,23 @@ impl List {
         values.filter(|value| !value.is_empty()).cloned().collect()
     }
 
-    /// An entry as the commands list it, without secrets. `None` if it is invalid.
-    fn shown(self, entry: &str) -> Option<String> {
+    /// `None` if the entry is invalid.
+    fn item(self, entry: &Definition) -> Option<Item> {
         Some(match self {
-            Self::Checks => entry.parse::<CheckSetting>().ok()?.to_string(),
-            Self::Receivers => receiver_label(&AlertReceiver::new(entry).ok()?),
-            Self::Rules(kind) => Rule::parse(kind, entry).ok()?.to_string(),
+            Self::Checks => Item::Check(CheckSetting::new(entry).ok()?),
+            Self::Receivers => Item::Receiver(AlertReceiver::new(entry).ok()?),
+            Self::Rules(kind) => Item::Rule(Rule::parse(kind, entry.line().reveal()).ok()?),
         })
     }
 
+    fn parse(self, entry: &str) -> Option<Item> {
+        self.item(&Definition::parse(entry))
+    }
+
     fn describe(self, entry: &str) -> String {
-        let shown = printable(&self.shown(entry).unwrap_or_else(|| "(invalid)".to_owned()));
+        let shown = self
+            .parse(entry)
+            .map_or_else(|| "(invalid)".to_owned(), |item| printable(&item.shown()));
         match self {
             Self::Checks => format!("the check {shown}"),
             Self::Receivers => format!("the receiver {shown}"),
@@ -70,50 +78,23 @@ impl List {
         if all.is_empty() { "none".to_owned() } else { all.join(", ") }
     }
 
-    /// The parts that tell an entry from others. Its further options may change. `None` if it is invalid.
-    fn identity(self, entry: &str) -> Option<String> {
-        let address = entry.split('#').next().unwrap_or_default();
-        let (key, address) = match self {
-            // The services of a pager differ only in their keys, and mailboxes in their recipients.
-            Self::Receivers => {
-                let audience = AlertReceiver::new(entry).map(|receiver| receiver.audience());
-                ("token-file=", format!("{address} {}", audience.unwrap_or_default()))
-            }
-            // A list leaves the query out.
-            Self::Checks => {
-                ("size=", self.shown(address)? + address.split_once('?').unwrap_or_default().1)
-            }
-            Self::Rules(_) => return self.shown(address),
-        };
-        Some(format!("{address}#{}", option(entry, key).unwrap_or_default()))
-    }
-
-    fn is_same(self, one: &str, other: &str) -> bool {
-        let has_same_identity =
-            self.identity(one).is_some_and(|one| Some(one) == self.identity(other));
-        one == other || has_same_identity && !self.are_separate_checks(one, other)
-    }
-
-    /// Checks with different names can share a URL, as for two virtual hosts behind one address.
-    fn are_separate_checks(self, one: &str, other: &str) -> bool {
-        let names = [one, other].map(|entry| option(entry, "name="));
-        self == Self::Checks && matches!(names, [Some(one), Some(other)] if one != other)
+    /// Whether adding `text` replaces this entry.
+    fn is_replaced(self, entry: &str, text: &str) -> bool {
+        let items = self.parse(entry).zip(self.parse(text));
+        items.is_some_and(|(old, new)| new.is_variant_of(&old))
     }
 
     /// Whether people may mean an entry by a shorter text: as it is listed, by its name, or without options.
-    fn is_called(self, entry: &str, text: &str) -> bool {
-        let Some(shown) = self.shown(entry) else { return entry == text };
-        if self.are_separate_checks(entry, text) {
-            return false;
-        }
-        let bare = entry.split('#').next().unwrap_or_default();
-        let check = shown.parse::<ServiceCheck>().ok().filter(|_| self == Self::Checks);
-        let receiver = AlertReceiver::new(entry).ok().filter(|_| self == Self::Receivers);
-        shown == text
-            || receiver.is_some_and(|receiver| is_receiver_called(&receiver, text))
-            || self.is_same(entry, text)
-            || self.is_same(bare, text)
-            || check.is_some_and(|of| of.is_called(text))
+    pub(super) fn is_called(self, entry: &Definition, text: &str) -> bool {
+        let Some(item) = self.item(entry) else { return false };
+        let Some(meant) = self.parse(text) else { return item.is_called(text) };
+        // A check with another name is another check, even at the same address.
+        let names = item.name().zip(meant.name()).filter(|_| self == Self::Checks);
+        let is_other_check = names.is_some_and(|(own, other)| own != other);
+        let bare = self.item(&Definition::new(entry.address().reveal(), Options::default()));
+        item.is_called(text)
+            || meant.is_variant_of(&item)
+            || !is_other_check && bare.is_some_and(|bare| meant.is_variant_of(&bare))
     }
 
     /// The position of the entry that people mean.
@@ -125,8 +106,9 @@ impl List {
         if let Some(position) = entries.iter().position(|entry| entry == text) {
             return Ok(Some(position));
         }
-        let called: Vec<_> =
-            (0..entries.len()).filter(|at| self.is_called(&entries[*at], text)).collect();
+        let called: Vec<_> = (0..entries.len())
+            .filter(|at| self.is_called(&Definition::parse(&entries[*at]), text))
+            .collect();
         match called[..] {
             [] | [_] => Ok(called.first().copied()),
             _ => Err(SettingError(format!(
@@ -157,11 +139,7 @@ impl List {
     }
 
     fn name(self, entry: &str) -> Option<String> {
-        match self {
-            Self::Checks => entry.parse::<CheckSetting>().ok()?.check().name().map(str::to_owned),
-            Self::Receivers => receiver_name(&AlertReceiver::new(entry).ok()?),
-            Self::Rules(_) => None,
-        }
+        self.parse(entry)?.name()
     }
 
     /// Adds an entry, or replaces the same one in its place. All bots need one order of receivers.
@@ -169,13 +147,13 @@ impl List {
         if entries.iter().any(|entry| entry == text) {
             return Ok(());
         }
-        if entries.iter().filter(|entry| self.is_same(entry, text)).count() > 1 {
+        if entries.iter().filter(|entry| self.is_replaced(entry, text)).count() > 1 {
             return Err(SettingError(format!(
                 "--{}: several checks have this address; add #name= to say which one to replace",
                 self.key()
             )));
         }
-        match entries.iter_mut().find(|entry| self.is_same(entry, text)) {
+        match entries.iter_mut().find(|entry| self.is_replaced(entry, text)) {
             Some(same) => text.clone_into(same),
             None => entries.push(text.to_owned()),
         }
@@ -183,14 +161,49 @@ impl List {
     }
 }
 
-/// Whether `text` is the name of a receiver, or its URL as commands show it.
-fn is_receiver_called(receiver: &AlertReceiver, text: &str) -> bool {
-    receiver_name(receiver).is_some_and(|name| name == text) || receiver.url().to_string() == text
+/// A valid entry of a [`List`].
+enum Item {
+    Check(CheckSetting),
+    Receiver(AlertReceiver),
+    Rule(Rule),
 }
 
-/// The option of an entry that begins with this key.
-fn option<'a>(entry: &'a str, key: &str) -> Option<&'a str> {
-    entry.split_once('#')?.1.split('&').find(|option| option.starts_with(key))
+impl Item {
+    /// As the commands list it, without secrets.
+    fn shown(&self) -> String {
+        match self {
+            Self::Check(check) => check.to_string(),
+            Self::Receiver(receiver) => receiver_label(receiver),
+            Self::Rule(rule) => rule.to_string(),
+        }
+    }
+
+    fn name(&self) -> Option<String> {
+        match self {
+            Self::Check(check) => check.name(),
+            Self::Receiver(receiver) => receiver.name(),
+            Self::Rule(_) => None,
+        }
+    }
+
+    /// Whether any command shows it this way.
+    fn is_called(&self, text: &str) -> bool {
+        let is_short_form = match self {
+            Self::Check(check) => check.check().is_called(text),
+            Self::Receiver(receiver) => receiver.url().to_string() == text,
+            Self::Rule(_) => false,
+        };
+        is_short_form || self.shown() == text || self.name().is_some_and(|name| name == text)
+    }
+
+    fn is_variant_of(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Check(one), Self::Check(other)) => one.is_variant_of(other),
+            (Self::Receiver(one), Self::Receiver(other)) => one.is_variant_of(other),
+            // Rules about the same paths may differ in their limits.
+            _ => one_line::address(&self.shown()) == one_line::address(&other.shown()),
+        }
+    }
 }
 
 /// The entries that `one` has and `other` lacks, in words.

@@ -6,13 +6,13 @@ use std::path::{Path, PathBuf};
 
 use canary_client::local_bot::{CONFIG, TOKEN};
 use canary_config::flags::{FLAGS, Flag, FlagValues, Key, ValueKind};
-use canary_config::named_files::{self, NamedFiles, counted};
+use canary_config::named_files::{self, NamedFiles};
 use canary_config::sources::environment::{ADDED_CHECKS, variable_value, with_variable};
 use canary_config::sources::{
-    Given, Origin, SettingError, Sources, file, variables_beside, written_beside,
+    Declared, Given, Origin, SettingError, Sources, file, variables_beside, written_beside,
 };
 use canary_config::tokens::{Purpose, TokenSource};
-use canary_config::{Settings, own_address};
+use canary_config::{Settings, Subject, own_address};
 use canary_daemon::log;
 use canary_mesh_file::PublicKey;
 use canary_net::Token;
@@ -262,10 +262,12 @@ pub(crate) fn edited(list: List, edit: Edit, given: Given) -> Result<Given, Setu
 }
 
 /// Where the user's file has a table for the entry that `text` means.
-fn table_with<'a>(list: List, sources: &'a Sources, text: &str) -> Option<&'a Origin> {
-    let mut tables = sources.tables.given.iter().filter(|(key, _)| *key == list.key());
-    let found = tables.find(|(_, given)| list.find(&given.values, text) != Ok(None));
-    found.map(|(_, given)| &given.origin)
+fn table_with(list: List, sources: &Sources, text: &str) -> Option<Origin> {
+    let mut declared = sources.declared(Subject::of(list.key())?).into_iter();
+    let found = declared.find(|Declared { definitions, origin, .. }| {
+        matches!(origin, Origin::Table(..)) && definitions.iter().any(|of| list.is_called(of, text))
+    });
+    found.map(|declared| declared.origin)
 }
 
 /// The settings in the files of this host.
@@ -282,11 +284,10 @@ struct Stored {
 
 impl Stored {
     fn read(problems: &mut Vec<SettingError>) -> Result<Self, SetupError> {
-        let mut config = Sources::default();
-        match Path::new(CONFIG).exists() {
-            true => config.add_file(Path::new(CONFIG), problems),
-            false => config = Sources::of_text(Path::new(CONFIG), SAMPLE, problems),
-        }
+        let config = match Path::new(CONFIG).exists() {
+            true => Sources::of_file(Path::new(CONFIG), problems),
+            false => Sources::of_text(Path::new(CONFIG), SAMPLE, problems),
+        };
         let text = own_text(&auto())?;
         let mut written = Sources::of_text(&auto(), &text, problems);
         for (key, value) in TOKEN_FILES.into_iter().chain([(Key::Tls, "shared")]) {
@@ -307,11 +308,10 @@ impl Stored {
         if flag.kind == ValueKind::Url {
             // A variable would hide later changes of the user's file.
             let is_needless = is_removal(given) || self.config.get(flag.key).is_some();
-            let values = if is_needless { &[] } else { counted(flag, given) };
+            let values = if is_needless { &[] } else { given.counted(flag) };
             return self.set_variable(&flag.variable(), flag, values);
         }
-        let mut variables = Sources::default();
-        variables.add_variables(&environment(), &self.variables);
+        let variables = Sources::of_variable_file(&environment(), &self.variables);
         contradiction(&variables, flag.key, given)?;
         match is_removal(given) {
             true => self.written.forget(flag.key),
@@ -351,14 +351,9 @@ impl Stored {
     fn complete(&self, sources: &mut Sources) {
         sources.is_set_up = true;
         sources.set(Key::Tls, fixed(Key::Tls, "shared"));
-        sources.add_variables(&environment(), &self.variables);
-        sources.tables = self.config.tables.clone();
-        for key in FLAGS.iter().map(|flag| flag.key) {
-            let stored = self.config.get(key).or(self.written.get(key));
-            if let (None, Some(given)) = (sources.get(key), stored) {
-                sources.set(key, given.clone());
-            }
-        }
+        sources.add_below(Sources::of_variable_file(&environment(), &self.variables));
+        sources.add_below(self.config.clone());
+        sources.add_below(self.written.clone());
     }
 
     /// Finds settings and files of the user that do not fit shared TLS.

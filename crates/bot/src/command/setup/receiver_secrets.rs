@@ -4,8 +4,8 @@
 //! or goes away, the next one must not inherit the secret.
 
 use canary_config::flags::{Flag, Key};
-use canary_config::named_files::counted;
 use canary_config::sources::{Given, Origin, SettingError, Sources};
+use canary_net::Definition;
 
 /// Each setting with URLs, and the setting with the secret of its first one.
 const PAIRS: [(Key, Key); 3] = [
@@ -30,9 +30,9 @@ pub(super) fn follow(
         let Some((flag, urls)) = flags.iter().find(|(flag, _)| flag.key == url_key) else {
             continue;
         };
-        let owner = before.get(url_key).and_then(|given| counted(flag, given).first());
+        let owner = before.get(url_key).and_then(|given| given.counted(flag).first());
         let (Some(owner), Some(path)) = (owner, secret.values.last()) else { continue };
-        let position = counted(flag, urls).iter().position(|url| can_keep_secret(url, owner));
+        let position = urls.counted(flag).iter().position(|url| can_keep_secret(url, owner));
         let remedy = match position {
             Some(0) => continue,
             None if written.get(secret_key) == Some(secret) => {
@@ -60,9 +60,8 @@ pub(super) fn follow(
 
 /// Whether a URL is that of the `owner`, and has no secret of its own.
 fn can_keep_secret(url: &str, owner: &str) -> bool {
-    let (address, options) = url.split_once('#').unwrap_or((url, ""));
-    Some(address) == owner.split('#').next()
-        && !options.split('&').any(|option| option.starts_with("token-file="))
+    let [url, owner] = [url, owner].map(Definition::parse);
+    url.address() == owner.address() && url.options().last("token-file").is_none()
 }
 
 /// The flag that removes a setting.

@@ -85,14 +85,14 @@ pub(crate) fn with_service_variables(mut sources: Sources) -> Sources {
     let paths =
         listed.lines().rev().filter_map(|line| line.rsplit_once(" (")).map(|of| of.0.into());
     for path in paths.chain([variables_beside(Path::new(CONFIG))]) {
-        sources.add_variables(&path, &file::read(&path).unwrap_or_default());
+        sources.add_below(Sources::of_variable_file(&path, &file::read(&path).unwrap_or_default()));
     }
     let shown = systemctl("show --property=Environment --value canary-bot").unwrap_or_default();
     for assignment in shlex::split(&shown).unwrap_or_default() {
         let Some((name, value)) = assignment.split_once('=') else { continue };
         let Some(value) = original_of(value) else { continue };
         let line = with_variable("", name, Some(&value)).unwrap_or_default();
-        sources.add_variables(Path::new("canary-bot.service"), &line);
+        sources.add_below(Sources::of_variable_file(Path::new("canary-bot.service"), &line));
     }
     sources
 }

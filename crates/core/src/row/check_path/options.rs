@@ -8,6 +8,7 @@ use crate::limits::{CHECK_INTERVAL, CHECK_INTERVALS, CHECK_RESULT_MAX};
 use crate::reach::{Limits, read_limits};
 use crate::row::check_kind::{CheckKind, CheckTarget};
 use crate::row::service_check::ServiceCheck;
+use crate::util::one_line;
 
 /// The option with which a check only works or fails.
 pub const UP_ONLY: &str = "judge=up";
@@ -87,7 +88,7 @@ pub fn is_of_service(name: &NodeName) -> bool {
 }
 
 fn name_with(prefix: &str, check: &ServiceCheck) -> NodeName {
-    let mut text = prefix.to_owned() + check.as_str().split('#').next().unwrap_or_default();
+    let mut text = prefix.to_owned() + one_line::address(check.as_str());
     let kept = options(check).filter(|option| !is_judging(option) && !option.starts_with("every="));
     for (index, option) in kept.enumerate() {
         text.push(if index == 0 { '#' } else { '&' });
@@ -97,7 +98,7 @@ fn name_with(prefix: &str, check: &ServiceCheck) -> NodeName {
 }
 
 fn options(check: &ServiceCheck) -> impl Iterator<Item = &str> {
-    check.as_str().split_once('#').into_iter().flat_map(|(_, options)| options.split('&'))
+    one_line::options(check.as_str())
 }
 
 fn is_judging(option: &str) -> bool {

@@ -1,5 +1,6 @@
 //! Tests of Telegram and of the settings for e-mail. The program's tests have a real mail server.
 
+use canary_net::Definition;
 use canary_net::files::embed;
 
 use super::*;
@@ -7,7 +8,7 @@ use super::*;
 fn review(url: &str) -> Result<Vec<String>, String> {
     let url = url.replace("=LOGIN", &format!("={}", embed(b"me:secret")));
     let url = url.replace("=WORD", &format!("={}", embed(b"secret")));
-    AlertReceiver::new(&url).map_err(|error| error.to_string())?.review(false)
+    AlertReceiver::new(&Definition::parse(&url)).map_err(|error| error.to_string())?.review(false)
 }
 
 #[test]
@@ -36,7 +37,7 @@ fn settings_that_cannot_work_are_refused_with_the_right_form() {
         let error = review(url).unwrap_err();
         assert!(error.contains(why) && !error.contains("secret"), "{url}: {error}");
     }
-    let plain = AlertReceiver::new("smtp://mail#to=a@b&tls=off").unwrap();
+    let plain = AlertReceiver::new(&Definition::parse("smtp://mail#to=a@b&tls=off")).unwrap();
     assert!(plain.review(false).is_ok() && plain.review(true).is_err());
     for url in [
         "smtp://mail:587#to=a@b&to=c@d&token-file=LOGIN",
@@ -56,8 +57,9 @@ fn recipients_and_chats_tell_receivers_apart() {
         ("https://api.telegram.org", "chat=1", "chat=2", false),
         ("https://api.telegram.org", "chat=1", "chat=1&topic=2", false),
     ] {
-        let [one, other] =
-            [one, other].map(|options| AlertReceiver::new(&format!("{server}#{options}")).unwrap());
+        let [one, other] = [one, other].map(|options| {
+            AlertReceiver::new(&Definition::parse(&format!("{server}#{options}"))).unwrap()
+        });
         assert_eq!(one.id() == other.id(), is_same, "{one:?}");
         assert_eq!(one.has_destination_of(&other), is_same, "{one:?}");
     }
@@ -70,7 +72,9 @@ async fn telegram_gets_escaped_html_and_its_token_in_the_path() {
     for token in [&file, "/bot12:se-cret#", "/bot12:se-cret/sendMessage#"] {
         let (address, got) = mock(|_| "200 OK\n\n{\"ok\":true,\"result\":{}}".to_owned()).await;
         let options = "format=telegram&chat=-1001234567890&topic=7&page=https://canary.example";
-        let receiver = AlertReceiver::new(&format!("http://{address}{token}{options}")).unwrap();
+        let receiver =
+            AlertReceiver::new(&Definition::parse(&format!("http://{address}{token}{options}")))
+                .unwrap();
         receiver.test(&mesh, &node, "1").await.unwrap();
         let got = &got.lock().unwrap()[0];
         assert_eq!(got.request, "POST /bot12:se-cret/sendMessage HTTP/1.1");
@@ -117,7 +121,7 @@ async fn telegram_says_why_it_refuses_and_how_long_to_wait() {
         let (address, _) = mock(move |_| format!("{status} No\n\n{body}")).await;
         let url = format!("http://{address}/bot1:secret#format=telegram&chat=1");
         let from = Reporter::new(&mesh, &node, None);
-        let receiver = AlertReceiver::new(&url).unwrap();
+        let receiver = AlertReceiver::new(&Definition::parse(&url)).unwrap();
         let problem = receiver.send(&message, &from, "1", &mut Link::default()).await.unwrap_err();
         assert_eq!((&*problem.why, problem.wait), (why, pause.map(Duration::from_secs)));
         assert_eq!(problem.failure(), DeliveryFailure::Refused(status));
@@ -128,7 +132,8 @@ async fn telegram_says_why_it_refuses_and_how_long_to_wait() {
 #[tokio::test]
 async fn discords_url_for_slack_gets_discords_format_and_keeps_its_digest() {
     let url = "https://discord.com/api/webhooks/1/x/slack";
-    let [now, before] = ["", "#format=slack"].map(|of| AlertReceiver::new(&format!("{url}{of}")));
+    let [now, before] = ["", "#format=slack"]
+        .map(|of| AlertReceiver::new(&Definition::parse(&format!("{url}{of}"))));
     assert_eq!(receivers_digest(now.ok().as_ref()), receivers_digest(before.ok().as_ref()));
     let (address, got) = mock(|_| "200 OK".to_owned()).await;
     let receiver = with_token(&format!("http://{address}/x/slack?thread_id=2#format=discord"));

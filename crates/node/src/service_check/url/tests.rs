@@ -50,8 +50,8 @@ thread_local! {
 }
 
 fn page(text: &str) -> Result<Page, String> {
-    let (url, fragment) = text.split_once('#').unwrap_or((text, ""));
-    Page::parse(url, &Options::parse(fragment, KIND.options, true)?, |_| {
+    let (url, options) = canary_net::definition::split(text);
+    Page::parse(url, &Options::new(&options, KIND.options, true)?, |_| {
         let any: Origin = "http://a.example".parse().unwrap();
         Proxy::chosen(&any, |name| PROXY.with_borrow(Clone::clone).filter(|_| name == "http_proxy"))
     })

@@ -5,16 +5,18 @@ use std::fmt::Write as _;
 use canary_delivery::alerts::{AlertProtocol, AlertReceiver};
 use canary_insight::format::escaped;
 use canary_mesh_file::{Document, Entry, Value};
+use canary_net::Definition;
 
-use super::{Subject, Written, variables};
+use crate::subject::{self, Subject};
+use crate::variables;
 
 /// Stands for a secret that was written out in the file.
-pub(super) const HIDDEN: &str = "(hidden)";
+pub(crate) const HIDDEN: &str = "(hidden)";
 
 /// A variable may be a secret, but everybody sees a check's URL, and what its content lacks. So a
 /// check gets the option `hide` for the parts that came from a variable.
-pub(super) fn hide_variables(check: &mut Entry) {
-    let Some((_, path)) = split_url(&check.address.text) else { return };
+pub(crate) fn hide_variables(check: &mut Entry) {
+    let Some((_, path)) = split_url(check.address.text.reveal()) else { return };
     let path = path.split('?').next().unwrap_or_default();
     let is_path_written = path.len() <= 1 || check.address.shown.contains(path);
     let mut content = check.options.iter().filter(|(name, _)| is_about_content(name));
@@ -23,27 +25,31 @@ pub(super) fn hide_variables(check: &mut Entry) {
     });
     for (part, is_secret) in [("path", !is_path_written), ("content", has_secret_content)] {
         if is_secret && !hides(check, part) {
-            let value = Value { text: part.to_owned(), shown: String::new() };
+            let value = Value { text: part.into(), shown: String::new() };
             check.options.entry("hide".to_owned()).or_default().push(value);
         }
     }
 }
 
 /// Leaves out the secrets that aren't behind a variable: the path of a webhook, and any query.
-pub(super) fn hide_literal_secrets(subject: Subject, entry: &mut Entry) {
+pub(crate) fn hide_literal_secrets(subject: Subject, entry: &mut Entry) {
     if hides(entry, "content") {
         let content = entry.options.iter_mut().filter(|(name, _)| is_about_content(name));
-        for value in content.flat_map(|(_, values)| values).filter(|of| of.shown == of.text) {
+        for value in
+            content.flat_map(|(_, values)| values).filter(|of| of.shown == of.text.reveal())
+        {
             HIDDEN.clone_into(&mut value.shown);
         }
     }
     let has_secret_path = match subject {
         Subject::Check => hides(entry, "path"),
-        Subject::Receiver => AlertReceiver::new(&entry.line()).is_ok_and(|receiver| {
-            let is_pagerduty = receiver.protocol() == AlertProtocol::PagerDuty
-                && receiver.url().path() == "/v2/enqueue";
-            receiver.url().has_secret_path() && !is_pagerduty
-        }),
+        Subject::Receiver => {
+            AlertReceiver::new(&subject::definition(entry)).is_ok_and(|receiver| {
+                let is_pagerduty = receiver.protocol() == AlertProtocol::PagerDuty
+                    && receiver.url().path() == "/v2/enqueue";
+                receiver.url().has_secret_path() && !is_pagerduty
+            })
+        }
         Subject::Watchdog => true,
         Subject::Maintenance => false,
     };
@@ -81,12 +87,12 @@ fn is_about_content(option: &str) -> bool {
 }
 
 /// An entry of a bot's own settings, which are known to be valid.
-pub(crate) fn of_line(subject: Subject, line: &str) -> Entry {
-    let Written { address, options } = Written::of_line(line);
-    let title = subject.title(line).unwrap_or_default();
-    let mut entry = Entry { title, address: Value::public(&address), ..Entry::default() };
-    for (name, value) in options.into_iter().filter(|(_, value)| !value.is_empty()) {
-        entry.options.entry(name).or_default().push(Value::public(&value));
+pub(crate) fn entry(subject: Subject, definition: &Definition) -> Entry {
+    let title = subject.title(definition).unwrap_or_default();
+    let address = Value::public(definition.address().reveal());
+    let mut entry = Entry { title, address, ..Entry::default() };
+    for (name, value) in definition.options().iter().filter(|(_, value)| !value.is_empty()) {
+        entry.options.entry(name.to_owned()).or_default().push(Value::public(value));
     }
     hide_literal_secrets(subject, &mut entry);
     entry

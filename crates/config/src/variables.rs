@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use canary_core::one_line;
+
 /// A value this short isn't a secret, and may well appear in a message by chance.
 const SECRET_CHARS_MIN: usize = 4;
 
@@ -17,10 +19,11 @@ impl<'a> Variables<'a> {
     }
 
     /// Replaces the values in a message with the names of their variables.
-    pub(super) fn hide_in(&self, mut message: String) -> String {
+    pub(crate) fn hide_in(&self, mut message: String) -> String {
         for (name, value) in self.used.iter().filter(|(_, value)| value.len() >= SECRET_CHARS_MIN) {
             // A message has a URL without its query and options.
-            let start = value.split(['?', '#']).next().filter(|start| start.contains("://"));
+            let start =
+                one_line::address(value).split('?').next().filter(|start| start.contains("://"));
             message = message.replace(start.unwrap_or(value), &format!("${{{name}}}"));
         }
         message
@@ -46,12 +49,12 @@ fn is_name(name: &str) -> bool {
 }
 
 /// Whether a text has anything to fill in.
-pub(super) fn has_any(text: &str) -> bool {
+pub(crate) fn has_any(text: &str) -> bool {
     text.replace("$${", "").contains("${")
 }
 
 /// Whether a text has any letter or digit outside its variables.
-pub(super) fn has_text_beside(text: &str) -> bool {
+pub(crate) fn has_text_beside(text: &str) -> bool {
     let mut parts = text.split("${");
     let start = parts.next();
     let rest = parts.map(|part| part.split_once('}').map_or(part, |(_, after)| after));
@@ -60,7 +63,7 @@ pub(super) fn has_text_beside(text: &str) -> bool {
 
 /// Replaces each `${NAME}` with its value, and each `$${` with `${`. Without `variables`, the
 /// former is an error.
-pub(super) fn fill(
+pub(crate) fn fill(
     text: &str,
     mut variables: Option<&mut Variables<'_>>,
 ) -> Result<String, String> {

@@ -1,0 +1,85 @@
+//! A check, a receiver or a watchdog as data, whichever source it comes from.
+
+use canary_core::{Secret, one_line};
+use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+
+use crate::options::Options;
+use crate::origin::has_login;
+
+/// An address and its options. Any part of it may be a secret.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Definition {
+    address: Secret,
+    options: Options,
+    /// The text that it was parsed from.
+    written: Option<Secret>,
+}
+
+impl Definition {
+    /// For a source that has the parts separately, such as a table.
+    pub fn new(address: &str, options: Options) -> Self {
+        Self { address: address.into(), options, written: None }
+    }
+
+    /// Reads the one-line form. Whoever uses the result decides whether it's valid.
+    pub fn parse(text: &str) -> Self {
+        // A password may contain a `#`. The address keeps all of it, so that it gets refused.
+        let (address, options) =
+            if has_login(text) { (text, Options::default()) } else { split(text) };
+        Self { written: Some(text.into()), ..Self::new(address, options) }
+    }
+
+    /// The URL or the target.
+    pub fn address(&self) -> &Secret {
+        &self.address
+    }
+
+    /// Its options.
+    pub fn options(&self) -> &Options {
+        &self.options
+    }
+
+    /// The one-line form, for a message that hides its secrets and quotes the rest.
+    pub fn line(&self) -> Secret {
+        if let Some(written) = &self.written {
+            return written.clone();
+        }
+        let (mut line, mut separator) = (self.address.reveal().to_owned(), '#');
+        for (name, value) in self.options.iter() {
+            line += &format!("{separator}{name}={}", utf8_percent_encode(value, NON_ALPHANUMERIC));
+            separator = '&';
+        }
+        line.into()
+    }
+}
+
+/// The address and the decoded options of a one-line form, which may still have variables in it.
+pub fn split(text: &str) -> (&str, Options) {
+    let mut options = Options::default();
+    for option in one_line::options(text) {
+        match option.split_once('=') {
+            Some((name, value)) => {
+                options.push(name, &percent_decode_str(value).decode_utf8_lossy())
+            }
+            None => options.push_bare(option),
+        }
+    }
+    (one_line::address(text), options)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_and_its_parts_give_the_same_options_and_neither_prints_them() {
+        let parsed = Definition::parse("https://chat/hush#contains=hush%20%26%23&to=a#to=b");
+        let options = Options::from_iter([("contains", "hush &#"), ("to", "a"), ("to", "b")]);
+        let built = Definition::new("https://chat/hush", options);
+        for definition in [&built, &Definition::parse(built.line().reveal())] {
+            assert_eq!(definition.address(), parsed.address());
+            assert_eq!(definition.options(), parsed.options());
+            assert!(!format!("{definition:?}").contains("hush"), "{definition:?}");
+        }
+    }
+}
