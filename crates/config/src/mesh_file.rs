@@ -8,8 +8,9 @@ use canary_mesh_file::{Document, Entry, UNPACKED_BYTES_MAX};
 use canary_net::options::did_you_mean;
 use toml::de::{DeTable, DeValue};
 
-use crate::entries::{self, Entries};
+use crate::entries::Entries;
 use crate::flags::Key;
+use crate::review;
 use crate::sources::{SettingError, file};
 use crate::subject::Subject;
 use crate::tables::Resolver;
@@ -55,7 +56,7 @@ pub fn read(path: &Path, variables: Variables<'_>) -> Result<MeshFile, Vec<Setti
         problems.push(SettingError(format!("{}, line {line}: {why}", path.display())));
     }
     if problems.is_empty() {
-        let invalid = entries::validate(&file.document).err();
+        let invalid = review::validate(&file.document).err();
         problems.extend(invalid.map(|why| SettingError(format!("{}: {why}", path.display()))));
     }
     if problems.is_empty() { Ok(file) } else { Err(problems) }

@@ -1,7 +1,8 @@
 //! Gives each part of a running bot its share of the configuration.
 
-use canary_config::entries::{Entries, Merged};
+use canary_config::entries::Entries;
 use canary_config::local::Local;
+use canary_config::merge::Merged;
 use canary_core::Record;
 use canary_delivery::alerts::{Destinations, receivers_digest};
 use canary_mesh_file::Revision;

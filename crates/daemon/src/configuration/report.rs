@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use canary_config::entries;
+use canary_config::review;
 use canary_core::{Snapshot, Time};
 use canary_insight::format::list_up_to;
 use canary_insight::rollout::{RevisionEntry, Stamp};
@@ -62,7 +62,7 @@ fn unmatched(in_force: &InForce, snapshot: &Snapshot) -> Vec<String> {
     if entries.any(|entry| entry.key == Some(revision.signer().id())) {
         return Vec::new();
     }
-    entries::unmatched(revision.document(), &submission::nodes(snapshot))
+    review::unmatched(revision.document(), &submission::nodes(snapshot))
 }
 
 /// Logs a new configuration, and returns its events. `before` is `None` at the start, which is no

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use canary_config::entries::{self, Entries, Merged};
+use canary_config::entries::{self, Entries};
 use canary_config::identity::Identity as _;
 use canary_config::local::Local;
+use canary_config::merge::Merged;
+use canary_config::review;
 use canary_core::limits::SERVICE_CHECKS_MAX;
 use canary_core::reach::{Need, Rules};
 use canary_core::{NodeName, Record, Snapshot};
@@ -90,14 +92,14 @@ fn apart<'a>(rules: &Rules, snapshot: &'a Snapshot) -> Vec<&'a NodeName> {
 
 fn warnings(new: &Document, local: &Local, snapshot: &Snapshot) -> Vec<String> {
     let mut warnings = Vec::new();
-    let unmatched = entries::unmatched(new, &nodes(snapshot));
+    let unmatched = review::unmatched(new, &nodes(snapshot));
     if !unmatched.is_empty() {
         let checks = list(&unmatched);
         warnings.push(format!(
             "no node would run {checks}, because `from` doesn't match any name or label"
         ));
     }
-    let unmatched = entries::unmatched_names(new, snapshot, &nodes(snapshot));
+    let unmatched = review::unmatched_names(new, snapshot, &nodes(snapshot));
     if !unmatched.is_empty() {
         let names = list(&unmatched);
         warnings.push(format!(

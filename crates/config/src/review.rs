@@ -1,0 +1,78 @@
+//! What `config apply` refuses in a mesh file, and what it warns about.
+
+use std::collections::BTreeSet;
+
+use canary_alerts::RECEIVERS_MAX;
+use canary_core::limits::MESH_FILE_CHECKS_MAX;
+use canary_core::reach::Rules;
+use canary_core::{Record, Snapshot};
+use canary_delivery::alerts::AlertReceiver;
+use canary_insight::silences::covers_node;
+use canary_mesh_file::{Document, Entry};
+
+use crate::entries::{Entries, Selection, rules, verify_filters};
+use crate::merge::check_labels;
+use crate::subject::Subject;
+use crate::windows::WINDOWS_MAX;
+
+/// Says why the bots can't use a mesh file.
+pub fn validate(document: &Document) -> Result<(), String> {
+    let mut all = Entries::default();
+    for (subject, entries, count_max) in [
+        (Subject::Check, &document.checks[..], MESH_FILE_CHECKS_MAX),
+        (Subject::Receiver, &document.receivers, RECEIVERS_MAX),
+        (Subject::Watchdog, document.watchdog.as_slice(), 1),
+        (Subject::Maintenance, &document.windows, WINDOWS_MAX),
+    ] {
+        let noun = subject.name();
+        if entries.len() > count_max {
+            return Err(format!("it has {} {noun}s, but the limit is {count_max}", entries.len()));
+        }
+        let mut titles = BTreeSet::new();
+        for entry @ Entry { title, .. } in entries {
+            let added = all.add(subject, entry);
+            added.map_err(|why| format!("the {noun} {title} is invalid: {why}"))?;
+            // The webhooks of one chat tool all look the same without their secret paths.
+            let may_repeat = subject == Subject::Receiver && entry.option("name").next().is_none()
+                || subject == Subject::Maintenance;
+            if !titles.insert(title) && !may_repeat {
+                return Err(format!("two {noun}s are called {title}; give each its own name"));
+            }
+        }
+    }
+    verify_filters(all.receivers.iter())?;
+    let rules = rules(document).collect::<Result<Vec<_>, _>>()?;
+    Rules::new(rules).map(drop).map_err(|why| why.to_string())
+}
+
+/// The checks that none of these nodes would run, such as `check printer`.
+pub fn unmatched(document: &Document, nodes: &[&Record]) -> Vec<String> {
+    let mut unmatched = Vec::new();
+    for check in &document.checks {
+        let selection = Selection::of(check);
+        if !nodes.iter().any(|node| selection.has(node)) {
+            unmatched.push(format!("check {}", check.title));
+        }
+    }
+    unmatched
+}
+
+/// The values of `only`, `except` and `covers` that match no node or check, such as `team=bda`.
+pub fn unmatched_names(
+    document: &Document,
+    snapshot: &Snapshot,
+    nodes: &[&Record],
+) -> BTreeSet<String> {
+    let mesh = Entries::of(document, Some(&snapshot.me));
+    let mut names = BTreeSet::from_iter(mesh.windows.iter().flat_map(|of| &of.covers).cloned());
+    for selection in mesh.receivers.iter().map(AlertReceiver::selection) {
+        names.extend(selection.only.into_iter().chain(selection.except));
+    }
+    let labels = check_labels(&[], &mesh);
+    let running = snapshot.checks();
+    names.retain(|name| {
+        !nodes.iter().any(|node| covers_node(name, node))
+            && !labels.checks().chain(running.keys()).any(|check| labels.matches(name, check))
+    });
+    names
+}
