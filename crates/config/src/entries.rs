@@ -17,6 +17,8 @@ use crate::windows::window;
 
 /// Every bot compiles each of them when a file arrives.
 const EXPRESSIONS_MAX: usize = 256;
+/// One cause often affects thousands of generated entries, and each gets a line in the log.
+const SKIPPED_NAMED_MAX: usize = 20;
 
 /// Checks, receivers, a watchdog and reachability rules.
 #[derive(Clone, Debug, Default)]
@@ -31,27 +33,50 @@ pub struct Entries {
     pub(crate) other_checks: Vec<CheckSetting>,
     /// The different values of the option `matches` among the checks from the mesh file.
     pub(crate) expressions: BTreeSet<String>,
+    /// Why some entries of the mesh file are missing here.
+    pub(crate) skipped: Vec<String>,
 }
 
 impl Entries {
-    /// The entries of a valid mesh file for one node. The rules don't depend on the node.
+    /// The entries of a mesh file for one node, without those that this bot can't run. The file may
+    /// come from another release. The rules don't depend on the node.
     pub fn of(document: &Document, node: Option<&Record>) -> Self {
         let mut entries = Self::default();
-        let checks = document.checks.iter().filter(|_| node.is_some());
-        let all = checks
-            .map(|check| (Subject::Check, check))
-            .chain(document.windows.iter().map(|window| (Subject::Maintenance, window)))
-            .chain(document.receivers.iter().map(|receiver| (Subject::Receiver, receiver)))
-            .chain(document.watchdog.iter().map(|watchdog| (Subject::Watchdog, watchdog)));
-        for (subject, entry) in all {
-            // The whole file was validated when it arrived.
-            let _ = entries.add(subject, entry);
+        for subject in Subject::ALL {
+            if subject != Subject::Check || node.is_some() {
+                entries.add_all(subject, subject.entries(document), node);
+            }
         }
         let others =
             entries.checks.extract_if(.., |check| node.is_none_or(|of| !check.runs_on(of)));
         entries.other_checks = others.collect();
-        entries.rules = rules(document).flatten().collect();
+        for rule in rules(document) {
+            match rule {
+                Ok(rule) => entries.rules.push(rule),
+                Err(why) => entries.skip("a reachability rule", &why),
+            }
+        }
         entries
+    }
+
+    fn add_all(&mut self, subject: Subject, all: &[Entry], node: Option<&Record>) {
+        let (noun, count_max) = (subject.name(), subject.count_max());
+        if all.len() > count_max {
+            self.skip(&format!("some {noun}s"), &format!("the limit is {count_max}"));
+        }
+        for entry in all.iter().take(count_max) {
+            let Err(why) = self.add(subject, entry) else { continue };
+            if subject != Subject::Check || node.is_some_and(|node| Selection::of(entry).has(node))
+            {
+                self.skip(&format!("the {}", subject.label(entry)), &why);
+            }
+        }
+    }
+
+    fn skip(&mut self, what: &str, why: &str) {
+        if self.skipped.len() < SKIPPED_NAMED_MAX {
+            self.skipped.push(format!("skipping {what} in the mesh file: {why}"));
+        }
     }
 
     /// Adds an entry of the mesh file, and returns warnings about it.
@@ -68,13 +93,15 @@ impl Entries {
         let definition = subject::definition(entry);
         match subject {
             Subject::Check => {
-                self.expressions.extend(entry.option("matches").map(str::to_owned));
-                if self.expressions.len() > EXPRESSIONS_MAX {
+                let mut new = BTreeSet::from_iter(entry.option("matches").map(str::to_owned));
+                new.retain(|expression| !self.expressions.contains(expression));
+                if self.expressions.len() + new.len() > EXPRESSIONS_MAX {
                     return Err(format!(
                         "a file can have {EXPRESSIONS_MAX} different regular expressions; use \
                          contains"
                     ));
                 }
+                self.expressions.extend(new);
                 let check = crate::parse::check(&definition)?;
                 let warnings = check.review()?;
                 self.checks.push(check);
@@ -93,7 +120,9 @@ impl Entries {
             }
             Subject::Watchdog => {
                 let watchdog = Watchdog::new(&definition).map_err(|error| error.to_string())?;
-                self.watchdog.insert(watchdog).review()
+                let warnings = watchdog.review()?;
+                self.watchdog = Some(watchdog);
+                Ok(warnings)
             }
             Subject::Maintenance => {
                 self.windows.push(window(entry)?);

@@ -6,6 +6,7 @@ pub mod changes;
 pub mod entries;
 pub mod flags;
 pub mod identity;
+pub mod last_release;
 pub mod local;
 pub mod merge;
 pub mod mesh_file;

@@ -34,7 +34,8 @@ impl Merged {
     /// before the bot has started, when only the rules matter.
     pub fn new(local: Entries, mesh: Entries, node: Option<&Record>) -> Self {
         let check_labels = check_labels(&local.checks, &mesh);
-        let mut merged = Self { check_labels, windows: mesh.windows, ..Self::default() };
+        let mut merged =
+            Self { check_labels, windows: mesh.windows, problems: mesh.skipped, ..Self::default() };
         merged.add_checks(local.checks, mesh.checks, node);
         merged.add_receivers(local.receivers, mesh.receivers);
         let watchdogs = local.watchdog.as_ref().zip(mesh.watchdog.as_ref());

@@ -2,8 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use canary_alerts::RECEIVERS_MAX;
-use canary_core::limits::MESH_FILE_CHECKS_MAX;
 use canary_core::reach::Rules;
 use canary_core::{Record, Snapshot};
 use canary_delivery::alerts::AlertReceiver;
@@ -13,17 +11,13 @@ use canary_mesh_file::{Document, Entry};
 use crate::entries::{Entries, Selection, rules, verify_filters};
 use crate::merge::check_labels;
 use crate::subject::Subject;
-use crate::windows::WINDOWS_MAX;
 
-/// Says why the bots can't use a mesh file.
+/// Says why a file can't be applied. A new limit belongs here, because bots never refuse a revision
+/// that they have stored or get from a peer.
 pub fn validate(document: &Document) -> Result<(), String> {
     let mut all = Entries::default();
-    for (subject, entries, count_max) in [
-        (Subject::Check, &document.checks[..], MESH_FILE_CHECKS_MAX),
-        (Subject::Receiver, &document.receivers, RECEIVERS_MAX),
-        (Subject::Watchdog, document.watchdog.as_slice(), 1),
-        (Subject::Maintenance, &document.windows, WINDOWS_MAX),
-    ] {
+    for subject in Subject::ALL {
+        let (entries, count_max) = (subject.entries(document), subject.count_max());
         let noun = subject.name();
         if entries.len() > count_max {
             return Err(format!("it has {} {noun}s, but the limit is {count_max}", entries.len()));

@@ -1,8 +1,10 @@
 //! The kinds of entry that consist of an address and options, and the properties of each.
 
+use canary_alerts::RECEIVERS_MAX;
+use canary_core::limits::MESH_FILE_CHECKS_MAX;
 use canary_delivery::alerts::watchdog::Watchdog;
 use canary_delivery::alerts::{AlertReceiver, receiver, receiver_name};
-use canary_mesh_file::Entry;
+use canary_mesh_file::{Document, Entry};
 use canary_net::Definition;
 use canary_net::options::{OptionSpec, Options};
 use canary_net::origin::OriginError;
@@ -22,6 +24,9 @@ pub enum Subject {
 }
 
 impl Subject {
+    pub(crate) const ALL: [Self; 4] =
+        [Self::Check, Self::Receiver, Self::Watchdog, Self::Maintenance];
+
     /// The name of its tables.
     pub(crate) fn name(self) -> &'static str {
         match self {
@@ -44,7 +49,32 @@ impl Subject {
 
     /// The kind of entry that a setting lists.
     pub fn of(key: Key) -> Option<Self> {
-        [Self::Check, Self::Receiver, Self::Watchdog].into_iter().find(|of| of.key() == Some(key))
+        Self::ALL.into_iter().find(|of| of.key() == Some(key))
+    }
+
+    /// The entries of this kind in a mesh file.
+    pub(crate) fn entries(self, document: &Document) -> &[Entry] {
+        match self {
+            Self::Check => &document.checks,
+            Self::Receiver => &document.receivers,
+            Self::Watchdog => document.watchdog.as_slice(),
+            Self::Maintenance => &document.windows,
+        }
+    }
+
+    /// How many of them a bot can hold.
+    pub(crate) fn count_max(self) -> usize {
+        match self {
+            Self::Check => MESH_FILE_CHECKS_MAX,
+            Self::Receiver => RECEIVERS_MAX,
+            Self::Watchdog => 1,
+            Self::Maintenance => windows::WINDOWS_MAX,
+        }
+    }
+
+    /// How messages name an entry, such as `check shop`.
+    pub(crate) fn label(self, entry: &Entry) -> String {
+        format!("{} {}", self.name(), entry.title).trim_end().to_owned()
     }
 
     /// The key of a table that has the address.

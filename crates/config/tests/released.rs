@@ -63,6 +63,7 @@ fn a_mesh_file_is_signed_and_shown_byte_for_byte_the_same() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/mesh.toml");
     let document = mesh_file::read(&path, Variables::new(&variable)).unwrap().document;
     assert_eq!(&document, released.document());
+    assert_eq!(canary_config::last_release::refusal(&document, &["owl"]), None);
     assert_eq!(shown::toml(&document), include_str!("released/mesh-shown.toml"));
 
     let key: AdminKey = include_str!("released/secrets/throwaway-admin-key").parse().unwrap();

@@ -14,7 +14,6 @@ use canary_config::Settings;
 use canary_config::entries::Entries;
 use canary_config::local::Local;
 use canary_config::merge::Merged;
-use canary_config::review;
 use canary_core::reach::Rules;
 use canary_delivery::alerts::Destinations;
 use canary_mesh_file::{Replica, Revision};
@@ -75,7 +74,7 @@ impl Configuration {
         let (mesh, key) = (settings.config.mesh_name.clone(), self.local.get().admin_key);
         // The seed only has to differ between bots, so that they call different peers.
         let seed = canary_core::stable_hash(settings.name.as_str().bytes());
-        let mut replica = Replica::new(mesh, key, review::validate, seed);
+        let mut replica = Replica::new(mesh, key, seed);
         let mut file = StoredFile::new(settings.content.history.directory.as_deref());
         file.restore(&mut replica, self.in_force.get().revision.as_deref());
         Restored { configuration: self.clone(), replica, file }

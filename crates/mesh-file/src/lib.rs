@@ -15,5 +15,5 @@ mod tests;
 pub use difference::{Change, ChangeKind, difference};
 pub use document::{Document, Entry, Value};
 pub use key::{AdminKey, KeyError, PublicKey};
-pub use replica::{Call, Refusal, Replica, URGENT_NODES_MAX, Validate};
+pub use replica::{Call, Refusal, Replica, URGENT_NODES_MAX};
 pub use revision::{Header, OpenError, Revision, SIGNED_BYTES_MAX, TooLarge, UNPACKED_BYTES_MAX};

@@ -9,7 +9,6 @@ use canary_core::{Instance, MemberView, MeshName, Record, Snapshot, Time};
 use canary_insight::rollout::{RevisionEntry, Stamp};
 use fastrand::Rng;
 
-use crate::document::Document;
 use crate::key::PublicKey;
 use crate::message::Message;
 use crate::revision::{OpenError, Revision};
@@ -34,9 +33,6 @@ const NUMBER_KEPT_MAX: u32 = u32::MAX / 2;
 /// from every bot at once would crowd out the news of real faults.
 pub const URGENT_NODES_MAX: usize = 200;
 
-/// Says why a bot can't use a document. The text has no secrets.
-pub type Validate = fn(&Document) -> Result<(), String>;
-
 /// Why a bot doesn't accept a revision.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
@@ -53,9 +49,6 @@ pub enum Refusal {
     #[error("the mesh already has revision {number}, from {author}")]
     #[allow(missing_docs, reason = "the message says what the fields are")]
     Outdated { number: u32, author: String },
-    /// See [`Validate`].
-    #[error("{0}")]
-    Invalid(String),
 }
 
 /// A request to send. Pass its outcome to [`Replica::handle_response`].
@@ -89,10 +82,7 @@ struct Contact {
 pub struct Replica {
     mesh: MeshName,
     key: Option<PublicKey>,
-    validate: Validate,
     revision: Option<Arc<Revision>>,
-    /// A newer revision that the administrator did sign, and why this bot can't use it.
-    refused: Option<(Stamp, Refusal)>,
     contacts: BTreeMap<Instance, Contact>,
     calls: usize,
     offer_at: Time,
@@ -103,13 +93,11 @@ pub struct Replica {
 
 impl Replica {
     /// A copy without a revision. All its random choices follow from `seed`.
-    pub fn new(mesh: MeshName, key: Option<PublicKey>, validate: Validate, seed: u64) -> Self {
+    pub fn new(mesh: MeshName, key: Option<PublicKey>, seed: u64) -> Self {
         Self {
             mesh,
             key,
-            validate,
             revision: None,
-            refused: None,
             contacts: BTreeMap::new(),
             calls: 0,
             offer_at: Time::ZERO,
@@ -125,7 +113,7 @@ impl Replica {
     /// If it's damaged, or if the bot has moved to a different mesh.
     pub fn restore(&mut self, bytes: &[u8]) -> Result<(), Refusal> {
         let revision = Revision::open_stored(bytes)?;
-        self.check_contents(&revision)?;
+        self.check_mesh(&revision)?;
         self.adopt(revision);
         Ok(())
     }
@@ -134,7 +122,6 @@ impl Replica {
     /// arrives.
     pub fn set_key(&mut self, key: Option<PublicKey>) {
         if std::mem::replace(&mut self.key, key) != key {
-            self.refused = None;
             self.contacts.clear();
         }
     }
@@ -149,11 +136,6 @@ impl Replica {
         self.revision.as_ref()
     }
 
-    /// A newer revision that this bot can't use, and why.
-    pub fn refused(&self) -> Option<&(Stamp, Refusal)> {
-        self.refused.as_ref()
-    }
-
     /// The number that the administrator should give the next revision.
     pub fn next_number(&self) -> u32 {
         let number = self.revision.as_ref().map_or(0, |revision| revision.header().number);
@@ -166,7 +148,6 @@ impl Replica {
         RevisionEntry {
             key: self.key.map(PublicKey::id),
             stamp: self.revision.as_deref().map(Revision::stamp),
-            has_refused: self.refused.is_some(),
             ..RevisionEntry::default()
         }
     }
@@ -179,7 +160,10 @@ impl Replica {
     /// that they haven't seen.
     pub fn review(&self, bytes: &[u8]) -> Result<Revision, Refusal> {
         let revision = Revision::open(bytes, self.key.ok_or(Refusal::NoKey)?)?;
-        self.check_contents(&revision)?;
+        self.check_mesh(&revision)?;
+        if revision.has_later_settings() {
+            return Err(OpenError::Format.into());
+        }
         match self.trusted().map(Revision::header) {
             Some(own) if own.number >= revision.header().number => {
                 Err(Refusal::Outdated { number: own.number, author: own.author.clone() })
@@ -190,7 +174,6 @@ impl Replica {
 
     /// Puts a revision from [`Self::review`] into force.
     pub fn adopt(&mut self, revision: Revision) {
-        self.refused.take_if(|(refused, _)| *refused < revision.stamp());
         self.revision = Some(Arc::new(revision));
         self.contacts.clear();
         (self.offer_at, self.needless_offers) = (Time::ZERO, 0);
@@ -204,11 +187,8 @@ impl Replica {
         self.trusted().map(Revision::stamp)
     }
 
-    fn check_contents(&self, revision: &Revision) -> Result<(), Refusal> {
-        if revision.header().mesh != self.mesh {
-            return Err(Refusal::OtherMesh);
-        }
-        (self.validate)(revision.document()).map_err(Refusal::Invalid)
+    fn check_mesh(&self, revision: &Revision) -> Result<(), Refusal> {
+        if revision.header().mesh == self.mesh { Ok(()) } else { Err(Refusal::OtherMesh) }
     }
 }
 
@@ -220,7 +200,7 @@ impl Replica {
         let request = self.message(false).filter(|_| self.calls < CALLS_MAX)?;
         let now = snapshot.now.time;
         self.contacts.retain(|_, contact| now < contact.again_at);
-        let (own, refused) = (self.stamp(), self.refused.as_ref().map(|(stamp, _)| *stamp));
+        let own = self.stamp();
         let (mut ahead, mut behind) = (Vec::new(), Vec::new());
         for member in snapshot.present() {
             let Some(theirs) = self.stamp_of(member).filter(|theirs| *theirs != own) else {
@@ -232,7 +212,7 @@ impl Replica {
             }
             if theirs < own {
                 behind.push((member, theirs));
-            } else if theirs != refused {
+            } else {
                 ahead.push((member, theirs));
             }
         }
@@ -301,16 +281,11 @@ impl Replica {
         let Some(revision) = self.key.and_then(|key| Revision::open(file, key).ok()) else {
             return false;
         };
-        let stamp = revision.stamp();
-        if Some(stamp) <= self.stamp() {
-            return false;
+        // Any member can replay another mesh's file, so that's no reason to report a problem.
+        let is_newer = Some(revision.stamp()) > self.stamp() && self.check_mesh(&revision).is_ok();
+        if is_newer {
+            self.adopt(revision);
         }
-        match self.check_contents(&revision) {
-            Ok(()) => self.adopt(revision),
-            // Any member can replay another mesh's file, so it's no reason to report a problem.
-            Err(Refusal::OtherMesh) => {}
-            Err(why) => self.refused = Some((stamp, why)),
-        }
-        Some(stamp) == self.stamp()
+        is_newer
     }
 }

@@ -40,6 +40,7 @@ pub struct Revision {
     header: Header,
     signer: PublicKey,
     document: Document,
+    has_later_settings: bool,
     digest: u32,
     bytes: Vec<u8>,
 }
@@ -95,7 +96,8 @@ impl Revision {
         if bytes.len() > SIGNED_BYTES_MAX {
             return Err(TooLarge);
         }
-        Ok(Self { header, signer, document, digest: digest_of(&signature), bytes })
+        let digest = digest_of(&signature);
+        Ok(Self { header, signer, document, has_later_settings: false, digest, bytes })
     }
 
     /// Reads bytes that `key` must have signed. Nothing is unpacked before that is proven.
@@ -121,8 +123,10 @@ impl Revision {
         if body.len() > UNPACKED_BYTES_MAX {
             return Err(TooLarge.into());
         }
-        let (header, document) = read_body(&body).ok_or(OpenError::Format)?;
-        Ok(Self { header, signer, document, digest: digest_of(signature), bytes: bytes.to_vec() })
+        let mut reader = Reader(&body);
+        let (header, document) = read_body(&mut reader).ok_or(OpenError::Format)?;
+        let (has_later_settings, digest) = (!reader.0.is_empty(), digest_of(signature));
+        Ok(Self { header, signer, document, has_later_settings, digest, bytes: bytes.to_vec() })
     }
 
     /// Reads what this bot has stored itself. Its key may have been replaced since.
@@ -142,6 +146,11 @@ impl Revision {
     /// Its contents.
     pub fn document(&self) -> &Document {
         &self.document
+    }
+
+    /// Whether the document is followed by settings that only a later release can read.
+    pub fn has_later_settings(&self) -> bool {
+        self.has_later_settings
     }
 
     /// The key that signed it.
@@ -178,10 +187,8 @@ fn split_signer(bytes: &[u8]) -> Result<(PublicKey, &[u8]), OpenError> {
     Ok((PublicKey(*signer), rest))
 }
 
-/// Bytes after the document are settings of a later release, which this bot must not leave out.
-fn read_body(body: &[u8]) -> Option<(Header, Document)> {
-    let mut reader = Reader(body);
-    let mesh = match packed::read_text(&mut reader)? {
+fn read_body(reader: &mut Reader<'_>) -> Option<(Header, Document)> {
+    let mesh = match packed::read_text(reader)? {
         "" => MeshName::default(),
         name => name.parse().ok()?,
     };
@@ -189,10 +196,9 @@ fn read_body(body: &[u8]) -> Option<(Header, Document)> {
         mesh,
         number: reader.varint().ok()?.try_into().ok()?,
         signed_at: Wall::from_unix_millis(reader.varint().ok()?),
-        author: packed::read_text(&mut reader)?.to_owned(),
+        author: packed::read_text(reader)?.to_owned(),
     };
-    let document = Document::read(&mut reader)?;
-    reader.0.is_empty().then_some((header, document))
+    Some((header, Document::read(reader)?))
 }
 
 fn digest_of(&[a, b, c, d, ..]: &[u8; SIGNATURE_BYTES]) -> u32 {

@@ -24,10 +24,9 @@ fn signed(number: u32, key: &AdminKey) -> Revision {
     Revision::sign(header(number), document("Welcome"), key).unwrap()
 }
 
-/// A bot with revision 5. It can't use a document without checks.
+/// A bot with revision 5.
 fn replica() -> Replica {
-    let validate: Validate = |document| document.checks.first().map(drop).ok_or("no checks".into());
-    let mut replica = Replica::new(MeshName::default(), Some(admin().public()), validate, 1);
+    let mut replica = Replica::new(MeshName::default(), Some(admin().public()), 1);
     replica.restore(signed(5, &admin()).reveal()).unwrap();
     replica
 }
@@ -50,7 +49,6 @@ fn a_member_can_relay_a_revision_but_not_change_or_shorten_it() {
         assert_eq!(offer(&mut replica, &next.reveal()[..at]), 5, "it ends at byte {at}");
     }
     assert_eq!(offer(&mut replica, &[next.reveal(), &[0]].concat()), 5);
-    assert_eq!(replica.refused(), None);
     assert_eq!(offer(&mut replica, next.reveal()), 6);
     assert_eq!(replica.revision().unwrap().document(), &document("Welcome"));
 }
@@ -70,14 +68,30 @@ fn a_member_can_neither_roll_back_nor_forge_nor_replay_another_mesh() {
     assert_eq!(replica.entry(), self::replica().entry());
 }
 
+/// Revision 6 as a later release might sign it: with more after the list of windows.
+fn of_later_release() -> Vec<u8> {
+    use std::io::{Read as _, Write as _};
+    let known = signed(6, &admin());
+    let (start, packed) = known.reveal().split_at("canary mesh file 1\n".len() + 32);
+    let mut body = Vec::new();
+    flate2::read::DeflateDecoder::new(packed).read_to_end(&mut body).unwrap();
+    let mut packer = flate2::write::DeflateEncoder::new(start.to_vec(), Default::default());
+    packer.write_all(&[&body[..], b"\0later"].concat()).unwrap();
+    let bytes = packer.finish().unwrap();
+    [&bytes[..], &admin().sign(&bytes)].concat()
+}
+
 #[test]
-fn a_genuine_revision_that_the_bot_cannot_use_is_reported_until_a_later_one_works() {
-    let mut replica = replica();
-    let unusable = Revision::sign(header(6), Document::default(), &admin()).unwrap();
-    assert_eq!(offer(&mut replica, unusable.reveal()), 5);
-    assert!(replica.entry().has_refused);
-    assert_eq!(offer(&mut replica, signed(7, &admin()).reveal()), 7);
-    assert!(!replica.entry().has_refused);
+fn a_later_format_cannot_be_applied_but_loads_from_a_peer_or_the_disk() {
+    let (mut relayed, mut restored, file) = (replica(), replica(), of_later_release());
+    assert_eq!(relayed.review(&file).err(), Some(OpenError::Format.into()));
+    assert!(!relayed.revision().unwrap().has_later_settings());
+    assert_eq!(offer(&mut relayed, &file), 6);
+    restored.restore(&file).unwrap();
+    for revision in [&relayed, &restored].map(|replica| replica.revision().unwrap()) {
+        assert!(revision.has_later_settings());
+        assert_eq!(revision.document(), &document("Welcome"));
+    }
 }
 
 #[test]

@@ -40,7 +40,7 @@ struct Pending {
 impl Copies {
     /// Starts a host's copy, with the revision that it had before.
     pub fn start(&mut self, world: &mut World, host: HostId, key: Option<PublicKey>) {
-        let mut replica = Replica::new(MeshName::default(), key, |_| Ok(()), host.0 as u64);
+        let mut replica = Replica::new(MeshName::default(), key, host.0 as u64);
         if let Some(stored) = self.replicas.get(&host).and_then(Replica::revision) {
             replica.restore(stored.reveal()).expect("the bot has accepted it before");
         }

@@ -16,7 +16,7 @@ use serde::Deserialize as _;
 
 use super::invocation::{FAILED, NOT_ACCEPTED, author, chosen, print, refuse, request, server};
 use super::shared_args::{option, server_args, switch};
-use crate::command::apply::{self, Proposal};
+use crate::command::apply::Proposal;
 use crate::command::error::RunError;
 use crate::command::{admin_key, credentials};
 use crate::text::{escaped, printable};
@@ -124,7 +124,7 @@ fn is_confirmed() -> bool {
 
 pub(super) fn get(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let server = server(matches, Access::Read)?;
-    let json = request(apply::in_force(&server))?;
+    let json: serde_json::Value = request(server.get(MeshFile::PATH))?;
     if matches.get_flag("json") {
         print(|out| writeln!(out, "{}", escaped(&format!("{json:#}"))))?;
         return Ok(ExitCode::SUCCESS);

@@ -8,9 +8,10 @@ use std::time::{Duration, Instant};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use canary_client::{AskError, Client};
+use canary_config::last_release;
 use canary_core::MeshName;
 use canary_insight::format::{count, list_up_to};
-use canary_insight::rollout::Lag;
+use canary_insight::rollout::{Lag, is_last_release};
 use canary_mesh_file::{AdminKey, Document, Header, Revision};
 use canary_queries::json::{
     self, EntryChange, MeshFile, NewRevision, NodeBehind, RevisionChanges, Rollout,
@@ -31,23 +32,6 @@ const STUCK_AFTER: Duration = Duration::from_secs(5);
 /// A line names this many nodes, and counts the rest.
 const NODES_NAMED_MAX: usize = 50;
 
-/// What is in force on a bot.
-pub(crate) async fn in_force(server: &Client) -> Result<Value, AskError> {
-    let error = match server.get(MeshFile::PATH).await {
-        Err(error @ (AskError::Refused(_) | AskError::Status { .. })) => error,
-        answer => return answer,
-    };
-    let answer: Value = server.get("/version").await.unwrap_or_default();
-    match answer["version"].as_str().filter(|version| *version != crate::VERSION) {
-        Some(version) => Err(AskError::Refused(format!(
-            "the bot at {} runs {}, which has no mesh file; upgrade every bot first",
-            server.url(),
-            printable(version)
-        ))),
-        None => Err(error),
-    }
-}
-
 /// A signed file that hasn't been published yet.
 pub(crate) struct Proposal {
     revision: Revision,
@@ -67,7 +51,9 @@ impl Proposal {
         key: &AdminKey,
         author: String,
     ) -> Result<Self, AskError> {
-        check_bot(server, is_local, &state(server).await?, key)?;
+        let bot = state(server).await?;
+        check_bot(server, is_local, &bot, key)?;
+        check_release(server, &bot, &document).await?;
         let begun = Instant::now();
         while !server.get::<Rollout>(Rollout::PATH).await?.is_current {
             if begun.elapsed() > CATCH_UP_TIMEOUT {
@@ -142,7 +128,7 @@ impl Proposal {
 }
 
 async fn state(server: &Client) -> Result<MeshFile, AskError> {
-    serde_json::from_value(in_force(server).await?).map_err(|why| server.unreadable(why))
+    server.get(MeshFile::PATH).await
 }
 
 /// The file has secrets, so these are checked before it goes anywhere.
@@ -175,6 +161,21 @@ fn check_bot(
         Some(_) => return Ok(()),
     };
     Err(not_applied(why))
+}
+
+/// An upgraded bot checks this for the whole mesh. One that isn't would only call the file invalid.
+async fn check_release(
+    server: &Client,
+    bot: &MeshFile,
+    document: &Document,
+) -> Result<(), AskError> {
+    let Some(why) = last_release::refusal(document, &[printable(&bot.node)]) else { return Ok(()) };
+    let answer: Value = server.get("/version").await?;
+    if answer["version"].as_str().is_some_and(is_last_release) {
+        Err(not_applied(why))
+    } else {
+        Ok(())
+    }
 }
 
 async fn submit(

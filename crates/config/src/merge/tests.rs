@@ -1,7 +1,9 @@
 use canary_core::{Incarnation, Instance, Labels, MeshName};
+use canary_mesh_file::{Document, Entry};
 use canary_net::Definition;
 
 use super::*;
+use crate::subject::Subject;
 
 /// Don't update this text: bots of different releases would report that their checks differ.
 #[test]
@@ -89,4 +91,59 @@ fn without_a_receiver_for_everything_the_filters_are_ignored() {
         assert_eq!(!merged.receivers[0].selection().is_everything(), is_filtered);
         assert_eq!(merged.problems.is_empty(), is_filtered);
     }
+}
+
+#[test]
+fn a_bot_skips_the_entries_that_it_cannot_run_and_runs_the_others() {
+    let document = Document {
+        checks: entries(
+            Subject::Check,
+            &["udp:a:1", "tcp:b:1", "udp:c:1#from=hawk", "tcp:d:1#new=1"],
+        ),
+        receivers: entries(Subject::Receiver, &["https://chat/hush#format=new", "https://chat/b"]),
+        reach: vec!["nonsense".into(), "a<->b".into()],
+        ..Document::default()
+    };
+    let merged =
+        Merged::new(Entries::default(), Entries::of(&document, Some(&node())), Some(&node()));
+    assert_eq!(merged.checks, checks(&["tcp:b:1"]).checks);
+    assert_eq!((merged.receivers.len(), merged.rules.all().len()), (1, 1));
+    let skipped = [
+        "the check udp:a:1",
+        "the check tcp:d:1",
+        "the receiver https://chat",
+        "a reachability rule",
+    ];
+    assert_eq!(merged.problems.len(), skipped.len(), "{:?}", merged.problems);
+    for (problem, what) in merged.problems.iter().zip(skipped) {
+        assert!(problem.starts_with(&format!("skipping {what} in the mesh file: ")), "{problem}");
+        assert!(!problem.contains("hush"), "{problem}");
+    }
+    assert!(crate::review::validate(&document).is_err());
+}
+
+#[test]
+fn entries_beyond_a_limit_are_skipped_without_those_that_it_does_not_concern() {
+    let mut lines =
+        Vec::from_iter((0..257).map(|of| format!("http://a{of}/#matches=a{of}&from=hawk")));
+    lines.extend(["http://b/#matches=b", "http://c/#matches=a1", "tcp:d:1"].map(str::to_owned));
+    let hooks = Vec::from_iter((0..17).map(|of| format!("https://chat/{of}")));
+    let (checks, receivers) = (entries(Subject::Check, &lines), entries(Subject::Receiver, &hooks));
+    let loaded = Entries::of(&Document { checks, receivers, ..Document::default() }, Some(&node()));
+    assert!(loaded.checks.iter().map(ToString::to_string).eq(["http://c/", "tcp:d:1"]));
+    assert_eq!((loaded.receivers.len(), loaded.skipped.len()), (16, 2), "{:?}", loaded.skipped);
+}
+
+/// Entries as any release might have signed them.
+fn entries(subject: Subject, lines: &[impl AsRef<str>]) -> Vec<Entry> {
+    let definitions = lines.iter().map(|line| Definition::parse(line.as_ref()));
+    let entries = definitions.map(|definition| crate::shown::entry(subject, &definition));
+    entries
+        .map(|mut entry| {
+            if entry.title.is_empty() {
+                entry.title = entry.address.shown.clone();
+            }
+            entry
+        })
+        .collect()
 }

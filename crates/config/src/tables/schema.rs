@@ -1,11 +1,10 @@
 //! The JSON Schema of the mesh file, which lets an editor complete and check it.
 
-use canary_core::limits::{MESH_FILE_CHECKS_MAX, RULES_MAX};
+use canary_core::limits::RULES_MAX;
 use canary_net::options::{OptionSpec, OptionValue};
 use serde_json::{Map, Value, json};
 
 use crate::subject::Subject;
-use crate::windows::WINDOWS_MAX;
 
 /// The schema as text.
 pub fn text() -> String {
@@ -24,17 +23,15 @@ pub fn text() -> String {
                 "description": "URL of a dead man's switch that pages you when pings stop",
                 "type": "string",
             },
-            "check": tables(Subject::Check, target, MESH_FILE_CHECKS_MAX),
+            "check": tables(Subject::Check, target),
             "receiver": tables(
                 Subject::Receiver,
                 "An Alertmanager, a webhook or a mail server. Put a secret URL in a ${VARIABLE}",
-                canary_alerts::RECEIVERS_MAX,
             ),
             "maintenance": tables(
                 Subject::Maintenance,
                 "When it starts, such as day 02:00, Sunday 02:00 Europe/Berlin or second Tuesday \
                  02:00",
-                WINDOWS_MAX,
             ),
         },
     });
@@ -46,7 +43,7 @@ fn rules(description: &str) -> Value {
     json!({ "description": description, "anyOf": [list, { "type": "string" }] })
 }
 
-fn tables(subject: Subject, about_address: &str, count_max: usize) -> Value {
+fn tables(subject: Subject, about_address: &str) -> Value {
     let mut properties = Map::new();
     let address = json!({ "description": about_address, "type": "string" });
     properties.insert(subject.address_key().to_owned(), address);
@@ -63,7 +60,7 @@ fn tables(subject: Subject, about_address: &str, count_max: usize) -> Value {
     });
     json!({
         "type": "array",
-        "maxItems": count_max,
+        "maxItems": subject.count_max(),
         "items": { "anyOf": [table, { "type": "string" }] },
     })
 }

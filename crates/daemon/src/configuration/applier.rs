@@ -45,6 +45,11 @@ impl Applier {
         for window in &mut merged.windows {
             window.applied_at = revision.map(|of| of.header().signed_at).unwrap_or_default();
         }
+        if revision.is_some_and(Revision::has_later_settings) {
+            let problem =
+                "skipping settings in the mesh file that need a later release; upgrade this bot";
+            merged.problems.push(problem.to_owned());
+        }
         let destinations = self.outbound.destinations(&mut merged);
         let applied = Applied {
             local_checks: merged.local_checks,

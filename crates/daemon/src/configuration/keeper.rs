@@ -4,13 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use canary_core::Labels;
-use canary_insight::rollout::{RevisionEntry, Stamp};
+use canary_insight::rollout::RevisionEntry;
 use canary_mesh_file::{Call, Replica};
 use canary_net::{Alarm, clock};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
-use tracing::{debug, warn};
+use tracing::debug;
 
 use super::applier::Applier;
 use super::handle::{Handle, Request};
@@ -32,8 +32,6 @@ pub(super) struct Keeper {
     calls: JoinSet<(Call, Option<Vec<u8>>)>,
     /// The labels that selected this bot's checks. `None` before the first time.
     labels: Option<Labels>,
-    /// The latest refused revision that's in the log.
-    refused: Option<Stamp>,
 }
 
 impl Keeper {
@@ -45,17 +43,7 @@ impl Keeper {
         handle: Arc<Handle>,
     ) -> Self {
         let (report, calls) = (Report::default(), JoinSet::new());
-        Self {
-            configuration,
-            replica,
-            file,
-            applier,
-            handle,
-            report,
-            calls,
-            labels: None,
-            refused: None,
-        }
+        Self { configuration, replica, file, applier, handle, report, calls, labels: None }
     }
 
     pub(super) async fn run(
@@ -106,12 +94,6 @@ impl Keeper {
                 &snapshot,
             ));
             self.configuration.in_force.swap(after);
-        }
-        if let Some((stamp, why)) = self.replica.refused()
-            && self.refused.replace(*stamp) != Some(*stamp)
-        {
-            warn!(revision = stamp.number, %why, "cannot use a new revision of the mesh file; \
-             keeping the previous one");
         }
         let entry = RevisionEntry {
             lacks_tls: self.replica.key().is_some() && !self.applier.main.can_carry_secrets(),

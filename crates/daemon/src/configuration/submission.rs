@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use canary_config::entries::{self, Entries};
 use canary_config::identity::Identity as _;
+use canary_config::last_release;
 use canary_config::local::Local;
 use canary_config::merge::Merged;
 use canary_config::review;
@@ -12,6 +13,7 @@ use canary_core::reach::{Need, Rules};
 use canary_core::{NodeName, Record, Snapshot};
 use canary_delivery::alerts::receiver_label;
 use canary_insight::format::list;
+use canary_insight::rollout;
 use canary_mesh_file::{Change, Document, OpenError, Refusal, Replica, Revision, difference};
 use canary_net::Live;
 use canary_node::Reader;
@@ -34,6 +36,10 @@ pub(super) fn review(
             "this mesh has no TLS, so it can't carry the file's secrets; see docs/security.md";
         return Err((StatusCode::CONFLICT, why.to_owned()));
     }
+    if let Some(why) = last_release::refusal(new, &rollout::awaiting_upgrade(&snapshot)) {
+        return Err((StatusCode::CONFLICT, why));
+    }
+    review::validate(new).map_err(|why| (StatusCode::UNPROCESSABLE_ENTITY, why))?;
     check_counts(new, &snapshot).map_err(|why| (StatusCode::UNPROCESSABLE_ENTITY, why))?;
     let empty = Document::default();
     let old = replica.revision().map_or(&empty, |revision| revision.document());
@@ -128,9 +134,7 @@ fn warnings(new: &Document, local: &Local, snapshot: &Snapshot) -> Vec<String> {
 fn refused(why: Refusal) -> Refused {
     let status = match why {
         Refusal::Unopened(OpenError::TooLarge(_)) => StatusCode::PAYLOAD_TOO_LARGE,
-        Refusal::Unopened(OpenError::Format) | Refusal::Invalid(_) => {
-            StatusCode::UNPROCESSABLE_ENTITY
-        }
+        Refusal::Unopened(OpenError::Format) => StatusCode::UNPROCESSABLE_ENTITY,
         Refusal::NoKey | Refusal::Unopened(_) | Refusal::OtherMesh => StatusCode::FORBIDDEN,
         Refusal::Outdated { .. } => StatusCode::CONFLICT,
     };

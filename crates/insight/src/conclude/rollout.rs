@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use canary_core::{Row, Snapshot};
+use canary_core::{NodeName, Row, Snapshot};
 
 pub use crate::types::facts::setup::Lag;
 pub use crate::types::revision::{KeyId, NAMED_MAX, RevisionEntry, Stamp};
@@ -23,6 +23,24 @@ pub fn newest(snapshot: &Snapshot) -> Option<Stamp> {
     let latest =
         by_signer.into_iter().max_by_key(|((is_trusted, _), of)| (*is_trusted, of.signed_at));
     latest.map(|(_, stamp)| stamp)
+}
+
+/// The live nodes that still run the last release. Whatever has to wait until the whole mesh is
+/// upgraded asks this. Old (Go) bots aren't among them, because they'll never be upgraded.
+pub fn awaiting_upgrade(snapshot: &Snapshot) -> Vec<&NodeName> {
+    let mut names = Vec::new();
+    for member in snapshot.present() {
+        let release = member.row.as_ref().and_then(|row| row.frame().release());
+        if release.is_some_and(|release| is_last_release(release.as_str())) {
+            names.push(&member.record.name);
+        }
+    }
+    names
+}
+
+/// Whether a version is 0.6, the only other one that this release has to share a mesh with.
+pub fn is_last_release(version: &str) -> bool {
+    version.starts_with("0.6.")
 }
 
 /// Why the node with this row doesn't run the `wanted` revision. `None` if it does.

@@ -59,7 +59,7 @@ pub struct RevisionEntry {
     pub stamp: Option<Stamp>,
     /// Whether its mesh port is too insecure for the file's secrets.
     pub lacks_tls: bool,
-    /// Whether it has refused a newer revision with a valid signature.
+    /// Whether it has refused a newer revision with a valid signature. Only 0.6.0 does that.
     pub has_refused: bool,
     /// Whether its revision isn't on its disk.
     pub is_unstored: bool,
