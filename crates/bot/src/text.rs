@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use canary_core::reach::Rule;
-pub(crate) use canary_insight::format::{escaped, printable};
+pub(crate) use canary_insight::format::printable;
 use canary_queries::json::{Break, Incident, Verdict};
 pub(crate) use canary_queries::words::time;
 
@@ -28,6 +28,22 @@ pub(crate) fn shell_quoted(text: &str) -> String {
 /// A rule as a flag for a shell.
 pub(crate) fn rule_flag(rule: &Rule) -> String {
     format!("--{} {}", rule.kind().as_str(), shell_quoted(&rule.to_string()))
+}
+
+/// JSON whose strings show invisible characters as escapes.
+pub(crate) fn escaped(json: &str) -> String {
+    let mut text = String::with_capacity(json.len());
+    for c in json.chars() {
+        if c != '\n' && canary_core::is_invisible(c) {
+            let mut units = [0; 2];
+            c.encode_utf16(&mut units)
+                .iter()
+                .for_each(|unit| text.push_str(&format!("\\u{unit:04x}")));
+        } else {
+            text.push(c);
+        }
+    }
+    text
 }
 
 /// The sentence of an open incident. That of an incident that is over would have the wrong tense.

@@ -15,7 +15,7 @@ pub mod own_address;
 mod parse;
 pub mod review;
 mod settings;
-pub mod shown;
+mod shown;
 pub mod sources;
 mod subject;
 pub mod tables;
@@ -23,6 +23,7 @@ pub mod text;
 pub mod tokens;
 mod variables;
 mod windows;
+pub mod write;
 
 pub use parse::{check, check_host, shown, target, time};
 pub use settings::{

@@ -1,10 +1,7 @@
-//! Decides what people see of an entry, and writes it as TOML again.
-
-use std::fmt::Write as _;
+//! Decides what people see of an entry.
 
 use canary_delivery::alerts::{AlertProtocol, AlertReceiver};
-use canary_insight::format::escaped;
-use canary_mesh_file::{Document, Entry, Value};
+use canary_mesh_file::{Entry, Value};
 use canary_net::Definition;
 
 use crate::subject::{self, Subject};
@@ -96,73 +93,4 @@ pub(crate) fn entry(subject: Subject, definition: &Definition) -> Entry {
     }
     hide_literal_secrets(subject, &mut entry);
     entry
-}
-
-/// The document as TOML, without its secrets.
-pub fn toml(document: &Document) -> String {
-    let mut text = String::new();
-    for (key, rules) in [("reach", &document.reach), ("never", &document.never)] {
-        if !rules.is_empty() {
-            let _ = writeln!(text, "{key} = {}", list(rules.iter().map(String::as_str)));
-        }
-    }
-    if let Some(watchdog) = &document.watchdog {
-        let mut url = watchdog.address.shown.clone();
-        for (name, value) in shown_options(watchdog) {
-            let _ = write!(url, "#{name}={}", value.concat());
-        }
-        let _ = writeln!(text, "watchdog-url = {}", quoted(&url));
-    }
-    for check in &document.checks {
-        table(Subject::Check, check, &mut text);
-    }
-    for receiver in &document.receivers {
-        table(Subject::Receiver, receiver, &mut text);
-    }
-    for window in &document.windows {
-        table(Subject::Maintenance, window, &mut text);
-    }
-    text.trim_start().to_owned()
-}
-
-fn table(subject: Subject, entry: &Entry, text: &mut String) {
-    let mut keys = Vec::from_iter(shown_options(entry));
-    keys.insert(0, (subject.address_key(), vec![&entry.address.shown]));
-    keys.sort_by_key(|(name, _)| *name != "name");
-    let _ = writeln!(text, "\n[[{}]]", subject.name());
-    for (name, values) in keys {
-        let value = match values[..] {
-            [only] if !is_list(subject, name) => quoted(only),
-            _ => list(values.into_iter()),
-        };
-        let _ = match name.strip_prefix("json.") {
-            Some(field) => writeln!(text, "json.{} = {value}", quoted(field)),
-            None => writeln!(text, "{name} = {value}"),
-        };
-    }
-}
-
-/// Whether an option reads best as a list, even with one value.
-fn is_list(subject: Subject, name: &str) -> bool {
-    match subject {
-        Subject::Check => ["from", "label"].contains(&name),
-        _ => ["only", "except", "to", "covers"].contains(&name),
-    }
-}
-
-fn shown_options(entry: &Entry) -> impl Iterator<Item = (&str, Vec<&str>)> {
-    entry.options.iter().filter_map(|(name, values)| {
-        let shown = values.iter().map(|value| value.shown.as_str()).filter(|of| !of.is_empty());
-        let shown = Vec::from_iter(shown);
-        (!shown.is_empty()).then_some((name.as_str(), shown))
-    })
-}
-
-fn list<'a>(values: impl Iterator<Item = &'a str>) -> String {
-    format!("[{}]", Vec::from_iter(values.map(quoted)).join(", "))
-}
-
-/// JSON writes strings as TOML does.
-fn quoted(text: &str) -> String {
-    escaped(&serde_json::json!(text).to_string())
 }

@@ -8,7 +8,7 @@ use std::path::Path;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use canary_alerts::Receiver;
-use canary_config::{Variables, mesh_file, shown};
+use canary_config::{Variables, mesh_file, write};
 use canary_delivery::alerts::receiver::receiver_settings;
 use canary_delivery::alerts::{AlertReceiver, receiver_label, receivers_digest};
 use canary_mesh_file::{AdminKey, Revision};
@@ -64,7 +64,7 @@ fn a_mesh_file_is_signed_and_shown_byte_for_byte_the_same() {
     let document = mesh_file::read(&path, Variables::new(&variable)).unwrap().document;
     assert_eq!(&document, released.document());
     assert_eq!(canary_config::last_release::refusal(&document, &["owl"]), None);
-    assert_eq!(shown::toml(&document), include_str!("released/mesh-shown.toml"));
+    assert_eq!(write::document(&document), include_str!("released/mesh-shown.toml"));
 
     let key: AdminKey = include_str!("released/secrets/throwaway-admin-key").parse().unwrap();
     let signed = Revision::sign(released.header().clone(), document, &key).unwrap();

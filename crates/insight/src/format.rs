@@ -23,22 +23,6 @@ pub fn printable(text: &str) -> String {
     text.chars().filter(|c| !canary_core::joiners::is_unprintable(*c)).collect()
 }
 
-/// JSON whose strings show invisible characters as escapes.
-pub fn escaped(json: &str) -> String {
-    let mut text = String::with_capacity(json.len());
-    for c in json.chars() {
-        if c != '\n' && canary_core::is_invisible(c) {
-            let mut units = [0; 2];
-            c.encode_utf16(&mut units)
-                .iter()
-                .for_each(|unit| text.push_str(&format!("\\u{unit:04x}")));
-        } else {
-            text.push(c);
-        }
-    }
-    text
-}
-
 /// A time of day in UTC, with the date if `now` is far away.
 pub fn clock(at: Wall, now: Wall) -> String {
     format!("{}:{:02} UTC", minute(at, now), shown_millis(at) / 1000 % 60)

@@ -3,8 +3,8 @@ use std::path::PathBuf;
 use canary_node::CheckSetting;
 
 use super::*;
-use crate::shown;
 use crate::subject::definition;
+use crate::write;
 
 const SAMPLE: &str = include_str!("../../../../examples/mesh.toml");
 
@@ -76,7 +76,7 @@ fn what_people_see_has_no_secret_and_can_be_applied_again() {
     let with_secrets = "[[check]]\nname = 'x'\ntarget = '${SLACK_URL}'\ncontains = '${WORD}'";
     for text in [SAMPLE, with_secrets] {
         let first = document(text).unwrap();
-        let printed = shown::toml(&first);
+        let printed = write::document(&first);
         assert!(!format!("{printed}{first:?}").contains("hush"), "{printed}");
         assert_eq!(document(&printed).unwrap(), first);
         let checks =
@@ -94,7 +94,7 @@ fn a_secret_beside_a_variable_or_in_an_alertmanager_path_is_not_shown() {
         "[[check]]\nname = 'shop'\ntarget = 'https://shop/hush/${PLAIN}'\nhide = 'path'",
     ] {
         let document = document(text).unwrap();
-        let public = format!("{}{document:?}", shown::toml(&document));
+        let public = format!("{}{document:?}", write::document(&document));
         assert!(!public.contains("hush"), "{public}");
     }
 }

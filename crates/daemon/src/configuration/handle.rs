@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 
 use canary_api::MeshFileSource;
-use canary_config::shown;
+use canary_config::write;
 use canary_insight::rollout::Stamp;
 use canary_net::{Boxed, Live, lock};
 use canary_node::{FileKeeper, Reader};
@@ -81,8 +81,8 @@ impl MeshFileSource for Handle {
             can_carry_secrets: self.main.can_carry_secrets(),
             revision: revision.as_deref().map(described),
             next_revision: *next_number,
-            text: revision.as_ref().map(|of| shown::toml(of.document())).unwrap_or_default(),
-            local_text: shown::toml(&local.document()),
+            text: revision.as_ref().map(|of| write::document(of.document())).unwrap_or_default(),
+            local_text: write::document(&local.document()),
             problems: applied.problems.iter().cloned().chain(overridden).collect(),
         }
     }

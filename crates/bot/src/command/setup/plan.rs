@@ -5,7 +5,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use canary_client::local_bot::{CONFIG, TOKEN};
-use canary_config::flags::{FLAGS, Flag, FlagValues, Key, ValueKind};
+use canary_config::flags::{Flag, FlagValues, Key, ValueKind};
 use canary_config::named_files::{self, NamedFiles};
 use canary_config::sources::environment::{ADDED_CHECKS, variable_value, with_variable};
 use canary_config::sources::{
@@ -516,17 +516,8 @@ fn own_text(path: &Path) -> Result<String, SetupError> {
 }
 
 fn toml(settings: &Sources) -> String {
-    let mut text = format!("{HEADER} Settings in config.toml override these.\n{ONLY_GIVEN}\n");
-    for flag in FLAGS {
-        let Some(Given { values, .. }) = settings.get(flag.key) else { continue };
-        // JSON writes texts and lists as TOML does.
-        let value = match flag.takes {
-            FlagValues::Many => serde_json::json!(values),
-            FlagValues::One | FlagValues::Switch => serde_json::json!(values.last()),
-        };
-        text += &format!("{} = {value}\n", flag.name);
-    }
-    text
+    let settings = canary_config::write::settings(settings);
+    format!("{HEADER} Settings in config.toml override these.\n{ONLY_GIVEN}\n{settings}")
 }
 
 #[cfg(test)]
