@@ -1,30 +1,14 @@
 //! The command line.
 
-mod acceptance;
-mod alerts;
 pub(crate) mod args;
-pub(crate) mod completion;
 mod help;
 mod history;
 mod incidents;
-mod invocation;
-pub(crate) mod manual;
-mod mesh_file;
-mod probe;
-mod pulse;
-mod reach;
 #[cfg(test)]
 mod reference;
-mod secret_input;
-mod self_test;
-mod setup;
-mod shared_args;
-mod silences;
-mod start;
-mod tokens;
-mod trial;
 
-use std::io::{self, Write as _};
+use std::io;
+use std::io::Write as _;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -37,24 +21,27 @@ use canary_daemon::log;
 use canary_net::url::query;
 use clap::ArgMatches;
 
-use crate::cli::args::command;
-use crate::cli::invocation::{
+use self::args::command;
+use crate::commands::config::show;
+use crate::commands::demo::Demo;
+use crate::commands::doctor::FindingWriter;
+use crate::commands::history::with_whole_times;
+use crate::commands::route::PairRoute;
+use crate::commands::{assets, demo, top};
+use crate::credentials;
+use crate::error::RunError;
+use crate::invocation::{
     FAILED, UNHEALTHY, UNKNOWN, USAGE, author, chosen, columns, drive, form, node_name, print,
     refuse, request, room, server,
 };
-use crate::command::demo::Demo;
-use crate::command::doctor::FindingWriter;
-use crate::command::error::RunError;
-use crate::command::history::with_whole_times;
-use crate::command::list::{self, Form, List};
-use crate::command::route::PairRoute;
-use crate::command::setup::entries::Edit;
-use crate::command::setup::{uncopied_files, with_service_variables};
-use crate::command::status::Status;
-use crate::command::{assets, config, credentials, demo, top};
+use crate::render::list;
+use crate::render::list::{Form, List};
 use crate::render::matrix::Grid;
 use crate::render::service_check::Services;
 use crate::render::short_names::folded;
+use crate::render::status::Status;
+use crate::setup::entries::Edit;
+use crate::setup::{uncopied_files, with_service_variables};
 use crate::text::escaped;
 
 /// The liveness probe of the chart for an API with TLS. The 0.5.0 chart spells it this way.
@@ -78,19 +65,19 @@ pub fn main() -> ExitCode {
             return ExitCode::from(USAGE);
         }
     };
-    if let Err(error) = setup::refuse_invitation(&arguments) {
+    if let Err(error) = crate::setup::command_line::refuse_invitation(&arguments) {
         report(&error);
         return ExitCode::from(USAGE);
     }
-    let is_json = manual::wants_json(&arguments);
+    let is_json = crate::commands::man::wants_json(&arguments);
     let matches = match command.try_get_matches_from(arguments) {
         Ok(matches) => matches,
-        Err(error) => return manual::answer(&error, is_json, USAGE),
+        Err(error) => return crate::commands::man::answer(&error, is_json, USAGE),
     };
     let result = match matches.subcommand() {
         Some(("demo", matches)) => run_demo(matches),
-        Some(("init", matches)) => setup::init(matches),
-        Some(("join", matches)) => setup::join(matches),
+        Some(("init", matches)) => crate::setup::command_line::init(matches),
+        Some(("join", matches)) => crate::setup::command_line::join(matches),
         Some(("status", matches)) => status(matches),
         Some(("route", matches)) => route(matches),
         Some(("nodes", matches)) => nodes(matches),
@@ -102,27 +89,27 @@ pub fn main() -> ExitCode {
         Some(("top", matches)) => show_top(matches),
         Some(("check", matches)) => check(matches),
         Some(("forget", matches)) => forget(matches),
-        Some(("reach", matches)) => reach::run(matches),
-        Some(("pulse", matches)) => pulse::run(matches),
-        Some(("silence", matches)) => silences::run(matches),
-        Some(("probe", matches)) => probe::run(matches),
+        Some(("reach", matches)) => crate::commands::reach::run(matches),
+        Some(("pulse", matches)) => crate::commands::pulse::run(matches),
+        Some(("silence", matches)) => crate::commands::silence::run(matches),
+        Some(("probe", matches)) => crate::commands::probe::run(matches),
         Some(("doctor", matches)) => doctor(matches),
         Some(("alert", matches)) => match matches.subcommand() {
-            Some(("list", matches)) => alerts::list(matches),
-            _ => self_test::alert(only_subcommand(matches)),
+            Some(("list", matches)) => crate::commands::alert::list::list(matches),
+            _ => crate::commands::alert::test::alert(only_subcommand(matches)),
         },
         Some(("config", matches)) => config(matches),
         Some(("tls", matches)) => match matches.subcommand() {
             Some(("ca", _)) => tls_ca(),
             _ => tls_dev(only_subcommand(matches)),
         },
-        Some(("token", matches)) => tokens::run(matches),
+        Some(("token", matches)) => crate::commands::token::run(matches),
         Some(("assets", matches)) => assets(matches),
         Some(("completion", matches)) => complete(matches),
         Some(("man", matches)) => man(matches),
-        Some(("run", matches)) => start::run(matches),
+        Some(("run", matches)) => crate::commands::run::run(matches),
         Some((name, matches)) => history::run(name, matches).expect("the parser knows the command"),
-        None => start::run(&matches),
+        None => crate::commands::run::run(&matches),
     };
     result.unwrap_or_else(|error| {
         // The reader has closed the pipe because it needs no more output.
@@ -314,22 +301,24 @@ fn forget(matches: &ArgMatches) -> Result<ExitCode, RunError> {
 
 fn config(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     match matches.subcommand() {
-        Some(("init", _)) => print(|out| out.write_all(config::sample().as_bytes()))?,
-        Some(("apply", matches)) => return mesh_file::apply(matches),
-        Some(("get", matches)) => return mesh_file::get(matches),
-        Some(("new-key", matches)) => return mesh_file::new_key(matches),
-        Some(("schema", _)) => return mesh_file::schema(),
-        Some(("add", matches)) => return setup::edit(Edit::Add, matches),
-        Some(("remove", matches)) => return setup::edit(Edit::Remove, matches),
+        Some(("init", _)) => print(|out| out.write_all(show::sample().as_bytes()))?,
+        Some(("apply", matches)) => return crate::commands::config::apply::apply(matches),
+        Some(("get", matches)) => return crate::commands::config::apply::get(matches),
+        Some(("new-key", matches)) => return crate::commands::config::apply::new_key(matches),
+        Some(("schema", _)) => return crate::commands::config::apply::schema(),
+        Some(("add", matches)) => return crate::setup::command_line::edit(Edit::Add, matches),
+        Some(("remove", matches)) => {
+            return crate::setup::command_line::edit(Edit::Remove, matches);
+        }
         Some(("show", matches)) => {
             let mut problems = Vec::new();
             let sources = local_bot::sources(matches, &mut problems);
             if !problems.is_empty() {
                 return Ok(refuse(&problems));
             }
-            return put(&config::list(&sources), form(matches));
+            return put(&show::list(&sources), form(matches));
         }
-        Some((_, matches)) => return Ok(start::check(matches)),
+        Some((_, matches)) => return Ok(crate::commands::run::check(matches)),
         None => return Ok(ExitCode::from(USAGE)),
     }
     Ok(ExitCode::SUCCESS)
@@ -366,7 +355,7 @@ fn run_demo(matches: &ArgMatches) -> Result<ExitCode, RunError> {
 
 fn status(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     if matches.contains_id("wait") || matches.contains_id("nodes") {
-        return acceptance::run(matches);
+        return crate::commands::status::wait::run(matches);
     }
     let server = server(matches, Access::Read)?;
     let status = request(Status::of(&server, chosen(matches, "at")))?;
@@ -422,7 +411,7 @@ fn assets(matches: &ArgMatches) -> Result<ExitCode, RunError> {
 
 fn complete(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     if let Some(shell) = matches.get_one::<clap_complete::Shell>("shell") {
-        let script = completion::script(*shell, command());
+        let script = crate::commands::completion::script(*shell, command());
         io::stdout().write_all(script.as_bytes()).map_err(RunError::Stdout)?;
     }
     Ok(ExitCode::SUCCESS)
@@ -430,11 +419,11 @@ fn complete(matches: &ArgMatches) -> Result<ExitCode, RunError> {
 
 fn man(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let names = matches.get_many::<String>("command").into_iter().flatten();
-    let Some(chosen) = manual::find(command(), names.map(String::as_str)) else {
+    let Some(chosen) = crate::commands::man::find(command(), names.map(String::as_str)) else {
         log::say("canary-bot: unknown command; see canary-bot --help".to_owned());
         return Ok(ExitCode::from(USAGE));
     };
-    let page = manual::page(chosen).map_err(RunError::Stdout)?;
+    let page = crate::commands::man::page(chosen).map_err(RunError::Stdout)?;
     io::stdout().write_all(&page).map_err(RunError::Stdout)?;
     Ok(ExitCode::SUCCESS)
 }

@@ -1,11 +1,19 @@
 #![doc = include_str!("../../../docs/guides/embed.md")]
 
+mod admin_key;
+mod args;
 #[doc(hidden)]
 pub mod cli;
-mod command;
+mod commands;
+mod credentials;
+mod error;
 #[doc(hidden)]
 pub mod fuzz;
+mod inspect;
+mod invocation;
 mod render;
+mod required;
+mod setup;
 mod text;
 
 pub use canary_api::{Content, HistoryConfig};

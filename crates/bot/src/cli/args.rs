@@ -5,14 +5,14 @@ use canary_net::origin::{Origin, OriginError};
 use clap::builder::PossibleValuesParser;
 use clap::{Arg, Command, value_parser};
 
+use crate::args::{form_args, group, network_args, option, pair, server_args, switch, with_help};
 use crate::cli::history::{at, period};
-use crate::cli::shared_args::{
-    form_args, group, network_args, option, pair, server_args, switch, with_help,
-};
-use crate::cli::{history, incidents, mesh_file, pulse, reach, setup, silences, tokens};
-use crate::command::demo::BOTS_MAX;
-use crate::command::{assets, demo};
+use crate::cli::{history, incidents};
+use crate::commands::config::apply;
+use crate::commands::demo::BOTS_MAX;
+use crate::commands::{assets, demo, pulse, reach, silence, token};
 use crate::render::matrix::{METRIC_ALIASES, METRICS};
+use crate::setup::command_line;
 
 const PAIRS_COLUMNS: &str = "TOTAL is the time to connect and get a response, and REQUEST is the \
     response time alone. FAILURES is the share of the last 64 probes that failed, and AGE is the \
@@ -40,14 +40,14 @@ pub(crate) fn command() -> Command {
         .args_conflicts_with_subcommands(true)
         .max_term_width(110)
         .subcommands([running(), demonstration()])
-        .subcommands(setup::commands())
+        .subcommands(command_line::commands())
         .subcommands([status(), routing()])
         .subcommands(history::commands())
         .subcommands(asking())
         .subcommand(incidents::command())
-        .subcommands([reach::command(), pulse::command(), silences::command(), forgetting()])
+        .subcommands([reach::command(), pulse::command(), silence::command(), forgetting()])
         .subcommands([probing(), doctor(), alerting(), config(), certificates()])
-        .subcommands([tokens::command(), files(), completion(), manual()])
+        .subcommands([token::command(), files(), completion(), manual()])
 }
 
 fn settings() -> impl Iterator<Item = Arg> {
@@ -151,14 +151,14 @@ fn alerting() -> Command {
              needs a restart, 2 usage or configuration error.",
         );
     group("alert", "List alerts or send a test notification")
-        .subcommand(super::alerts::list_command())
+        .subcommand(crate::commands::alert::list::list_command())
         .subcommand(test)
 }
 
 fn config() -> Command {
     group("config", "Configure the whole mesh, or validate, show or edit this bot's settings")
-        .subcommands(mesh_file::commands())
-        .subcommands(setup::edit_commands())
+        .subcommands(apply::commands())
+        .subcommands(command_line::edit_commands())
         .subcommand(
             Command::new("init")
                 .about("Print a configuration file with every setting commented out"),

@@ -11,7 +11,7 @@ canary-bot --version        print the version
 /// The description of a command is cut at a comma only after so many characters.
 const SHORT_MIN: usize = 25;
 
-pub(super) const GROUPS: [(&str, &str); 5] = [
+pub(crate) const GROUPS: [(&str, &str); 5] = [
     ("Get started", "init join demo run"),
     ("Current state", "status incidents top matrix nodes pairs reach checks events pulse"),
     ("Troubleshoot", "route history report export probe doctor"),
@@ -19,7 +19,7 @@ pub(super) const GROUPS: [(&str, &str); 5] = [
     ("Configuration and help", "config tls token assets completion man"),
 ];
 
-pub(super) fn grouped(command: Command) -> Command {
+pub(crate) fn grouped(command: Command) -> Command {
     let mut text = "{about}\n\n{usage-heading} {usage}\n\nCommands:\n".to_owned();
     for (title, names) in GROUPS {
         text += &format!(" {title}\n");

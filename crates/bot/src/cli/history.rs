@@ -1,6 +1,7 @@
 //! The commands and the arguments that concern the history.
 
-use std::io::{self, Write as _};
+use std::io;
+use std::io::Write as _;
 use std::process::ExitCode;
 
 use canary_client::Client;
@@ -10,19 +11,19 @@ use canary_net::url::{encoded, query};
 use canary_queries::json::Verdict;
 use clap::{Arg, ArgMatches, Command};
 
-use crate::cli::invocation::{UNHEALTHY, UNKNOWN, chosen, node_name, print, request, room, server};
-use crate::cli::shared_args::{network_args, option, pair, server_args, switch, with_help};
-use crate::command::error::RunError;
-use crate::command::history::PairPast;
-use crate::command::report::{Report, printable_report};
+use crate::args::{network_args, option, pair, server_args, switch, with_help};
+use crate::commands::history::PairPast;
+use crate::commands::report::{Report, printable_report};
+use crate::error::RunError;
+use crate::invocation::{UNHEALTHY, UNKNOWN, chosen, node_name, print, request, room, server};
 use crate::text::printable;
 
-pub(super) fn commands() -> Vec<Command> {
+pub(crate) fn commands() -> Vec<Command> {
     vec![history(), report(), export(), marking()]
 }
 
 /// Runs the command `name`, if it is one of [`commands`].
-pub(super) fn run(name: &str, matches: &ArgMatches) -> Option<Result<ExitCode, RunError>> {
+pub(crate) fn run(name: &str, matches: &ArgMatches) -> Option<Result<ExitCode, RunError>> {
     match name {
         "history" => Some(run_history(matches)),
         "report" => Some(run_report(matches)),
@@ -126,13 +127,13 @@ fn marking() -> Command {
 const TIME: &str = "such as 10:42, \"yesterday 10:42\", -2h or RFC 3339. Times are in UTC \
     unless you add a time zone";
 /// An earlier time.
-pub(super) fn at() -> Arg {
+pub(crate) fn at() -> Arg {
     option("at", "TIME", format!("Show the state at an earlier time, {TIME}"))
         .allow_hyphen_values(true)
 }
 
 /// The start and the end of a period.
-pub(super) fn period() -> [Arg; 2] {
+pub(crate) fn period() -> [Arg; 2] {
     let from = option("from", "TIME", format!("Start of the period (or a whole range), {TIME}"));
     let to = option(
         "to",

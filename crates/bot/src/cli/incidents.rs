@@ -7,14 +7,14 @@ use canary_client::local_bot::Access;
 use canary_daemon::log;
 use clap::{ArgMatches, Command};
 
+use crate::args::{form_args, network_args, option};
 use crate::cli::history::period;
-use crate::cli::invocation::{chosen, form, print, request, room, server};
-use crate::cli::shared_args::{form_args, network_args, option};
-use crate::command::error::RunError;
-use crate::command::incidents::IncidentList;
-use crate::command::list::Form;
+use crate::commands::incidents::IncidentList;
+use crate::error::RunError;
+use crate::invocation::{chosen, form, print, request, room, server};
+use crate::render::list::Form;
 
-pub(super) fn command() -> Command {
+pub(crate) fn command() -> Command {
     let state = option("state", "STATE", "Only show incidents in this state");
     Command::new("incidents")
         .about("List open and recent incidents")
@@ -32,7 +32,7 @@ pub(super) fn command() -> Command {
         )
 }
 
-pub(super) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
+pub(crate) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let server = server(matches, Access::Read)?;
     let state = chosen(matches, "state");
     let period = [chosen(matches, "from"), chosen(matches, "to")];

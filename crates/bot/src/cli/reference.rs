@@ -5,7 +5,8 @@
 use canary_config::flags::FLAGS;
 use clap::{Arg, Command};
 
-use super::{args, help, shared_args};
+use crate::args;
+use crate::cli::{args, help};
 
 const INTRODUCTION: &str = "\
 # Commands
@@ -36,7 +37,7 @@ fn page() -> String {
 
     text += SHARED_FLAGS;
     text += TABLE_HEADER;
-    let mut shared = Command::new("shared").args(shared_args::network_args());
+    let mut shared = Command::new("shared").args(args::network_args());
     shared.build();
     text.extend(shared.get_arguments().filter(|arg| is_shared(arg)).map(row));
 
@@ -100,7 +101,7 @@ fn is_setting(arg: &Arg) -> bool {
 }
 
 fn is_shared(arg: &Arg) -> bool {
-    shared_args::network_args().iter().any(|shared| is_same(shared, arg))
+    args::network_args().iter().any(|shared| is_same(shared, arg))
 }
 
 /// Compares the help too, because a flag such as `--network` means different things in different

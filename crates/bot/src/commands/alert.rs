@@ -1,0 +1,4 @@
+//! `canary-bot alert`.
+
+pub(crate) mod list;
+pub(crate) mod test;

@@ -1,0 +1,4 @@
+//! `canary-bot status`.
+
+pub(crate) mod acceptance;
+pub(crate) mod wait;
