@@ -1,12 +1,10 @@
 //! Arguments that several commands have.
 
-use clap::builder::{Str, StyledStr};
-use clap::{Arg, Command};
+use canary_config::flags;
+use clap::Arg;
+use clap::builder::{PossibleValuesParser, Str, StyledStr};
 
-/// A command that only has subcommands.
-pub(crate) fn group(name: &'static str, about: &'static str) -> Command {
-    Command::new(name).about(about).subcommand_required(true).arg_required_else_help(true)
-}
+use crate::render::matrix::{METRIC_ALIASES, METRICS};
 
 /// A flag that takes a value.
 pub(crate) fn option(
@@ -59,4 +57,50 @@ pub(crate) fn pair() -> [Arg; 2] {
 /// Replaces the help of a shared argument that has another meaning in one command.
 pub(crate) fn with_help(id: &'static str, help: &'static str) -> impl Fn(Arg) -> Arg {
     move |arg| if arg.get_id() == id { arg.help(help) } else { arg }
+}
+
+/// How to write a time, for the help.
+pub(crate) const TIME_FORMS: &str = "such as 10:42, \"yesterday 10:42\", -2h or RFC 3339. Times are in UTC \
+    unless you add a time zone";
+
+/// An earlier time.
+pub(crate) fn at() -> Arg {
+    option("at", "TIME", format!("Show the state at an earlier time, {TIME_FORMS}"))
+        .allow_hyphen_values(true)
+}
+
+/// The start and the end of a period.
+pub(crate) fn period() -> [Arg; 2] {
+    let from =
+        option("from", "TIME", format!("Start of the period (or a whole range), {TIME_FORMS}"));
+    let to = option(
+        "to",
+        "TIME",
+        "End of the period; a date without a time means the end of that day [default: now]",
+    );
+    [from.alias("since"), to.alias("until")].map(|arg| arg.allow_hyphen_values(true))
+}
+
+/// Every setting of a bot.
+pub(crate) fn settings() -> impl Iterator<Item = Arg> {
+    flags::with_headings().map(|(heading, flag)| flag.arg().help_heading(heading))
+}
+
+/// A flag that takes one of a few words.
+pub(crate) fn one_of(
+    name: &'static str,
+    help: &'static str,
+    values: &'static [&'static str],
+) -> Arg {
+    option(name, name.to_uppercase(), help).value_parser(PossibleValuesParser::new(values))
+}
+
+/// What the cells of a matrix show.
+pub(crate) fn metric() -> Arg {
+    let help = "Metric to show. Use failures (or loss) for failed probes, and packet-loss \
+            (or packets) for packet loss";
+    let names = METRICS.into_iter().chain(METRIC_ALIASES.map(|(alias, _)| alias));
+    option("metric", "METRIC", help)
+        .value_parser(PossibleValuesParser::new(names))
+        .default_value("total")
 }

@@ -2,7 +2,7 @@
 //! tokens, and the administrator's key.
 
 use std::io;
-use std::io::Write as _;
+use std::io::{Write, Write as _};
 use std::net::IpAddr;
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
@@ -16,6 +16,7 @@ use rcgen::{
 };
 
 use crate::admin_key;
+use crate::error::RunError;
 
 /// The name of the authority.
 const AUTHORITY: &str = "canary development CA";
@@ -55,6 +56,16 @@ pub(crate) enum IssueError {
     Certificate(#[from] rcgen::Error),
     #[error("cannot get random numbers from the system: {0}")]
     Random(String),
+}
+
+impl From<IssueError> for RunError {
+    fn from(error: IssueError) -> Self {
+        if matches!(error, IssueError::Name { .. }) {
+            Self::Usage(error.into())
+        } else {
+            Self::failed(error)
+        }
+    }
 }
 
 /// Creates an authority in `directory` (`ca.pem`, `ca-key.pem`), and for each host a certificate

@@ -1,53 +1,37 @@
 //! Why a command fails.
 
+use std::error::Error;
 use std::io;
-use std::time::Duration;
 
-/// Why a run failed.
+use canary_client::AskError;
+
+/// Why a run failed. A command turns its own errors into one of the first two.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RunError {
+    /// The user has to correct the command line or a setting.
+    #[error(transparent)]
+    Usage(Box<dyn Error + Send + Sync>),
+    #[error(transparent)]
+    Failed(Box<dyn Error + Send + Sync>),
     #[error(transparent)]
     Daemon(#[from] canary_daemon::error::DaemonError),
     #[error(transparent)]
-    Start(#[from] crate::StartError),
+    Start(#[from] canary_node::StartError),
     #[error(transparent)]
     Secrets(#[from] canary_daemon::secrets::SecretsError),
     #[error(transparent)]
-    Assets(#[from] crate::commands::assets::AssetsError),
-    #[error(transparent)]
-    Issue(#[from] crate::credentials::IssueError),
-    #[error(transparent)]
-    Setup(#[from] crate::setup::SetupError),
-    #[error(transparent)]
-    Ask(#[from] canary_client::AskError),
-    #[error(
-        "this fault can take up to {} s from the start to show in the verdict; use a longer --for",
-        needed.as_secs()
-    )]
-    TooShort { needed: Duration },
-    #[error("cannot set up the demo: {0}")]
-    Demo(String),
-    #[error("{0:?} is neither a node known to the local bot nor a valid address: {1}")]
-    Target(String, String),
+    Ask(#[from] AskError),
     #[error("cannot write to stdout")]
     Stdout(#[source] io::Error),
 }
 
 impl RunError {
+    pub(crate) fn failed(error: impl Error + Send + Sync + 'static) -> Self {
+        Self::Failed(error.into())
+    }
+
     /// Whether the error is a mistake on the command line.
     pub(crate) fn is_usage(&self) -> bool {
-        use canary_client::AskError;
-
-        use crate::credentials::IssueError;
-        if let Self::Setup(error) = self {
-            return error.is_usage();
-        }
-        matches!(
-            self,
-            Self::Ask(AskError::Url(_))
-                | Self::Issue(IssueError::Name { .. })
-                | Self::Target(..)
-                | Self::TooShort { .. }
-        )
+        matches!(self, Self::Usage(_) | Self::Ask(AskError::Url(_)))
     }
 }

@@ -12,10 +12,11 @@ use canary_config::sources::SettingError;
 use canary_daemon::error::DaemonError;
 use canary_daemon::log;
 use canary_net::tls::Material;
-use clap::ArgMatches;
+use clap::{ArgMatches, Command};
 
 use crate::error::RunError;
-use crate::render::list::Form;
+use crate::render::list::{Form, List};
+use crate::render::short_names::folded;
 
 pub(crate) const FAILED: u8 = 1;
 pub(crate) const USAGE: u8 = 2;
@@ -25,6 +26,41 @@ pub(crate) const NAME_TAKEN: u8 = 4;
 pub(crate) const UNKNOWN: u8 = 5;
 /// The mesh is not as `status --wait`, `status --nodes` or `config apply` requires.
 pub(crate) const NOT_ACCEPTED: u8 = 6;
+
+/// A command in a table: its arguments, and what it does with them.
+#[derive(Clone, Copy)]
+pub(crate) struct Entry(
+    pub(crate) fn() -> Command,
+    pub(crate) fn(&ArgMatches) -> Result<ExitCode, RunError>,
+);
+
+/// A command that only has the subcommands in this table.
+pub(crate) fn group(name: &'static str, about: &'static str, table: &[Entry]) -> Command {
+    let group =
+        Command::new(name).about(about).subcommand_required(true).arg_required_else_help(true);
+    group.subcommands(table.iter().map(|Entry(command, _)| command()))
+}
+
+/// Runs the command of this table that the user chose.
+pub(crate) fn dispatch(table: &[Entry], matches: &ArgMatches) -> Result<ExitCode, RunError> {
+    let (name, matches) = matches.subcommand().expect("the parser requires a command");
+    let chosen = table.iter().find(|Entry(command, _)| command().get_name() == name);
+    let Entry(_, run) = chosen.expect("the parser was built from this table");
+    run(matches)
+}
+
+/// Writes a list to stdout.
+pub(crate) fn put(list: &List, form: Form) -> Result<ExitCode, RunError> {
+    print(|out| list.write(form, room(), out))?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Logs an error with its whole chain of causes. Only this outermost function does so.
+pub(crate) fn report(error: &RunError) {
+    let text = format!("canary-bot: {}", canary_net::with_causes(error));
+    let room = io::IsTerminal::is_terminal(&io::stderr()).then(columns).flatten();
+    log::say(folded(&text, room));
+}
 
 /// Writes to stdout, and flushes it.
 pub(crate) fn print(

@@ -6,11 +6,13 @@ mod args;
 pub mod cli;
 mod commands;
 mod credentials;
+mod dry_run;
 mod error;
 #[doc(hidden)]
 pub mod fuzz;
 mod inspect;
 mod invocation;
+mod lookup;
 mod render;
 mod required;
 mod setup;

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use canary_core::reach::Rule;
+use canary_insight::format;
 pub(crate) use canary_insight::format::printable;
 use canary_queries::json::{Break, Incident, Verdict};
 pub(crate) use canary_queries::words::time;
@@ -91,4 +92,11 @@ pub(crate) fn has_break(incident: &Incident, found: &Break) -> bool {
         return at <= since + FOUND_WITHIN && since <= at + FOUND_WITHIN;
     }
     incident.parts.as_ref().is_some_and(|parts| parts.breaks.contains(&found.at))
+}
+
+/// The first names of a list, and the number of the others.
+pub(crate) fn some_of(names: &[String]) -> String {
+    /// More names would hide the other notes.
+    const NAMES_MAX: usize = 8;
+    printable(&format::list_up_to(NAMES_MAX, names))
 }

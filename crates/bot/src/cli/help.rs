@@ -2,6 +2,8 @@
 
 use clap::Command;
 
+use crate::commands::GROUPS;
+
 const USAGE: &str = "canary-bot <COMMAND>\n       canary-bot [SETTINGS]    same as canary-bot run";
 const END: &str = "\
 canary-bot COMMAND --help   help for a command (run --help lists all settings)
@@ -11,24 +13,18 @@ canary-bot --version        print the version
 /// The description of a command is cut at a comma only after so many characters.
 const SHORT_MIN: usize = 25;
 
-pub(crate) const GROUPS: [(&str, &str); 5] = [
-    ("Get started", "init join demo run"),
-    ("Current state", "status incidents top matrix nodes pairs reach checks events pulse"),
-    ("Troubleshoot", "route history report export probe doctor"),
-    ("Operate", "silence mark forget alert check"),
-    ("Configuration and help", "config tls token assets completion man"),
-];
-
-pub(crate) fn grouped(command: Command) -> Command {
+pub(super) fn grouped(command: Command) -> Command {
     let mut text = "{about}\n\n{usage-heading} {usage}\n\nCommands:\n".to_owned();
-    for (title, names) in GROUPS {
+    let mut commands = command.get_subcommands();
+    for (title, table) in GROUPS {
         text += &format!(" {title}\n");
-        for name in names.split(' ') {
-            let about = command.find_subcommand(name).and_then(Command::get_about);
+        for inner in commands.by_ref().take(table.len()) {
+            let (name, about) = (inner.get_name(), inner.get_about());
             let about = about.map(ToString::to_string).unwrap_or_default();
             text += &format!("  {name:<12}{}\n", beginning(&about));
         }
     }
+    drop(commands);
     command.help_template(format!("{text}\n{END}")).override_usage(USAGE)
 }
 
@@ -43,7 +39,7 @@ fn beginning(about: &str) -> &str {
 mod tests {
     #[test]
     fn the_help_lists_every_command_and_fits_a_screen() {
-        let command = crate::cli::args::command();
+        let command = crate::commands::program();
         let help = super::grouped(command.clone()).render_long_help().to_string();
         for name in command.get_subcommands().map(clap::Command::get_name) {
             assert!(help.contains(&format!("\n  {name} ")), "no group has {name}");

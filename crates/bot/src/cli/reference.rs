@@ -6,7 +6,8 @@ use canary_config::flags::FLAGS;
 use clap::{Arg, Command};
 
 use crate::args;
-use crate::cli::{args, help};
+use crate::commands::{GROUPS, program};
+use crate::invocation::Entry;
 
 const INTRODUCTION: &str = "\
 # Commands
@@ -26,12 +27,12 @@ says which of them it accepts.
 const TABLE_HEADER: &str = "\n| Argument | Description |\n|---|---|\n";
 
 fn page() -> String {
-    let mut program = args::command().disable_help_subcommand(true);
+    let mut program = program().disable_help_subcommand(true);
     program.build();
 
     let mut text = format!("{INTRODUCTION}\n| Group | Commands |\n|---|---|\n");
-    for (title, names) in help::GROUPS {
-        let links: Vec<_> = names.split(' ').map(|name| format!("[`{name}`](#{name})")).collect();
+    for (title, table) in GROUPS {
+        let links: Vec<_> = names(table).map(|name| format!("[`{name}`](#{name})")).collect();
         text += &format!("| {title} | {} |\n", links.join(", "));
     }
 
@@ -41,13 +42,17 @@ fn page() -> String {
     shared.build();
     text.extend(shared.get_arguments().filter(|arg| is_shared(arg)).map(row));
 
-    for (title, names) in help::GROUPS {
+    for (title, table) in GROUPS {
         text += &format!("\n## {title}\n");
-        for name in names.split(' ') {
-            text += &section(program.find_subcommand(name).unwrap(), name);
+        for name in names(table) {
+            text += &section(program.find_subcommand(&name).unwrap(), &name);
         }
     }
     text
+}
+
+fn names(table: &[Entry]) -> impl Iterator<Item = String> {
+    table.iter().map(|Entry(command, _)| command().get_name().to_owned())
 }
 
 /// Describes a command and its subcommands. `name` is the full name, such as `token add`.

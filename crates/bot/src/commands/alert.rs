@@ -1,4 +1,21 @@
-//! `canary-bot alert`.
+//! `canary-bot alert`: lists alerts, and tests the receivers.
 
-pub(crate) mod list;
-pub(crate) mod test;
+mod list;
+mod test;
+
+use std::process::ExitCode;
+
+use clap::{ArgMatches, Command};
+
+use crate::error::RunError;
+use crate::invocation::{Entry, dispatch, group};
+
+const COMMANDS: &[Entry] = &[Entry(list::command, list::run), Entry(test::command, test::run)];
+
+pub(super) fn command() -> Command {
+    group("alert", "List alerts or send a test notification", COMMANDS)
+}
+
+pub(super) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
+    dispatch(COMMANDS, matches)
+}

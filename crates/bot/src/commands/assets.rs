@@ -4,6 +4,52 @@
 use std::io;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use canary_net::origin::{Origin, OriginError};
+use clap::builder::PossibleValuesParser;
+use clap::{Arg, ArgMatches, Command};
+
+use crate::args::switch;
+use crate::error::RunError;
+use crate::invocation::chosen;
+
+pub(super) fn command() -> Command {
+    let known = PossibleValuesParser::new(kinds().collect::<Vec<_>>());
+    let kind = Arg::new("kind").required(true).value_name("KIND").help("Which files to write");
+    let directory = Arg::new("directory").value_name("PATH").default_value(".");
+    Command::new("assets")
+        .about(
+            "Write bundled files to disk: Grafana dashboards, alerting rules, a systemd unit or \
+             API definitions",
+        )
+        .arg(kind.value_parser(known))
+        .arg(directory.help("Output directory"))
+        .arg(switch("force", "Overwrite existing files"))
+        .arg(
+            Arg::new("runbook-base-url")
+                .long("runbook-base-url")
+                .value_name("URL")
+                .value_parser(base_url)
+                .help("URL of a bot's dashboard. Each alerting rule links to its runbook there"),
+        )
+}
+
+fn base_url(text: &str) -> Result<String, OriginError> {
+    Ok(text.parse::<Origin>()?.to_string().trim_end_matches('/').to_owned())
+}
+
+pub(super) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
+    let directory = chosen(matches, "directory").unwrap_or(".");
+    let kind = chosen(matches, "kind").unwrap_or_default();
+    let base_url = chosen(matches, "runbook-base-url");
+    for path in write(kind, directory.as_ref(), base_url, matches.get_flag("force"))
+        .map_err(RunError::failed)?
+    {
+        writeln!(io::stdout(), "{}", path.display()).map_err(RunError::Stdout)?;
+    }
+    Ok(ExitCode::SUCCESS)
+}
 
 /// An embedded file.
 #[derive(Clone, Copy, Debug)]
@@ -51,21 +97,21 @@ const ALL: &[(&str, &[File])] = &[
 /// Why an embedded file could not be written.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot write {path}; if it already exists, use --force to overwrite it")]
-pub(crate) struct AssetsError {
+struct AssetsError {
     path: PathBuf,
     #[source]
     source: io::Error,
 }
 
 /// The kinds that a user can ask for.
-pub(crate) fn kinds() -> impl Iterator<Item = &'static str> {
+fn kinds() -> impl Iterator<Item = &'static str> {
     ALL.iter().map(|(kind, _)| *kind)
 }
 
 /// Writes all files of a kind into a directory, and returns their paths. It is an error if a file
 /// exists, unless `replaces` is set. The alerting rules only link to runbooks if there's a
 /// `base_url`.
-pub(crate) fn write(
+fn write(
     kind: &str,
     directory: &Path,
     base_url: Option<&str>,

@@ -1,18 +1,39 @@
-//! Completion scripts for shells.
+//! `canary-bot completion`: scripts for shells.
+
+use std::io;
+use std::io::Write as _;
+use std::process::ExitCode;
 
 use canary_config::flags::Key;
 use clap::builder::PossibleValuesParser;
-use clap::{Command, ValueHint};
+use clap::{Arg, ArgMatches, Command, ValueHint, value_parser};
 use clap_complete::Shell;
+
+use crate::error::RunError;
 
 /// The help uses this value name for the name of a node. The script asks a bot for all names.
 const NODE: &str = "NODE";
 /// A placeholder for the names of nodes. The command that lists them replaces it.
 const NODES: &str = "CANARY_NODES";
 
+pub(super) fn command() -> Command {
+    let shell = Arg::new("shell").required(true);
+    Command::new("completion")
+        .about("Print a shell completion script")
+        .arg(shell.value_parser(value_parser!(Shell)))
+}
+
+pub(super) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
+    if let Some(shell) = matches.get_one::<Shell>("shell") {
+        let script = script(*shell, super::program());
+        io::stdout().write_all(script.as_bytes()).map_err(RunError::Stdout)?;
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
 /// Generates a completion script. It completes the values of settings that have only a few, paths,
 /// and names of nodes.
-pub(crate) fn script(shell: Shell, command: Command) -> String {
+fn script(shell: Shell, command: Command) -> String {
     let mut script = Vec::new();
     let mut command = with_values(command);
     clap_complete::generate(shell, &mut command, "canary-bot", &mut script);
@@ -67,7 +88,7 @@ fn of_fish(script: &str, command: &Command) -> String {
         .replace(PARSED, &format!("{PARSED}    or {with_value}"));
     // The library does not complete values of arguments without a flag.
     for inner in command.get_subcommands() {
-        for values in inner.get_positionals().map(clap::Arg::get_possible_values) {
+        for values in inner.get_positionals().map(Arg::get_possible_values) {
             let values: Vec<_> =
                 values.iter().map(clap::builder::PossibleValue::get_name).collect();
             if !values.is_empty() {

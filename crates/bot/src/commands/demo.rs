@@ -6,11 +6,14 @@ mod files;
 mod services;
 
 use std::io::{IsTerminal as _, Write};
+use std::process::ExitCode;
 use std::time::{Duration, Instant};
 use std::{fmt, io};
 
+use canary_config::time;
 use canary_daemon::error::DaemonError;
 use canary_daemon::log;
+use clap::{ArgMatches, Command, value_parser};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 
@@ -20,12 +23,14 @@ use self::fault::Way;
 use self::files::{Files, KEY_FILE, MESH_FILE, TOKEN_FILE};
 use self::services::Services;
 use crate::Token;
+use crate::args::option;
 use crate::error::RunError;
+use crate::invocation::{FAILED, drive};
 use crate::render::matrix::Grid;
 use crate::text::shell_quoted;
 
 /// The most bots of a demonstration. More do not fit a terminal.
-pub(crate) const BOTS_MAX: usize = 20;
+const BOTS_MAX: usize = 20;
 
 const NAMES: [&str; BOTS_MAX] = [
     "owl", "duck", "goose", "swan", "eagle", "heron", "robin", "wren", "finch", "crane", "raven",
@@ -38,25 +43,59 @@ const VICTIM: usize = 1;
 /// How often the matrix is drawn again.
 const REDRAW: Duration = Duration::from_millis(250);
 
+pub(super) fn command() -> Command {
+    let count = option("bots", "NUMBER", format!("Number of bots, from 2 to {BOTS_MAX}"));
+    let ends = "Exit after this long, such as 60s. Exits with 0 if the matrix was complete, and \
+        1 otherwise";
+    let fault = "Inject a fault after a few seconds and show how the bots report it";
+    Command::new("demo")
+        .about("Run a demo mesh on loopback, with several bots in one process")
+        .arg(count.default_value("5").value_parser(bot_count))
+        .arg(option("for", "TIME", ends).value_parser(time))
+        .arg(option("fault", "FAULT", fault).value_parser(value_parser!(Fault)))
+}
+
+fn bot_count(text: &str) -> Result<u64, String> {
+    let count = text.parse().ok().filter(|count| (2..=BOTS_MAX as u64).contains(count));
+    count.ok_or_else(|| format!("must be between 2 and {BOTS_MAX}"))
+}
+
+pub(super) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
+    let bots = matches.get_one::<u64>("bots").copied().unwrap_or(5) as usize;
+    let duration = matches.get_one("for").copied();
+    let fault: Option<Fault> = matches.get_one("fault").copied();
+    if let Some((needed, _)) =
+        fault.map(Fault::shown_after).zip(duration).filter(|(needed, given)| given < needed)
+    {
+        return Err(RunError::Usage(format!("this fault can take up to {} s from the start to show in the verdict; use a longer --for", needed.as_secs()).into()));
+    }
+    let whole = drive(show(Demo { bots, duration, fault }))?;
+    Ok(if whole || duration.is_none() { ExitCode::SUCCESS } else { ExitCode::from(FAILED) })
+}
+
+fn setup_failed(why: String) -> RunError {
+    RunError::Failed(format!("cannot set up the demo: {why}").into())
+}
+
 /// The options of a demonstration.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Demo {
+struct Demo {
     /// The number of bots.
-    pub(crate) bots: usize,
+    bots: usize,
     /// How long it runs; `None` if it runs until it is stopped.
-    pub(crate) duration: Option<Duration>,
+    duration: Option<Duration>,
     /// The fault that is injected after a while.
-    pub(crate) fault: Option<Fault>,
+    fault: Option<Fault>,
 }
 
 /// Runs the demonstration. Returns whether every bot served the whole matrix at its end.
-pub(crate) async fn run(demo: Demo) -> Result<bool, RunError> {
+async fn show(demo: Demo) -> Result<bool, RunError> {
     let mut terminate = signal(SignalKind::terminate()).map_err(DaemonError::Signal)?;
     let mut interrupt = signal(SignalKind::interrupt()).map_err(DaemonError::Signal)?;
     canary_daemon::toggle_debug_by_signal()?;
     let services = Services::start().await.map_err(listen_error)?;
     let (api_token, mesh_token) = (new_token()?, new_token()?);
-    let files = Files::create(&services, &api_token).map_err(RunError::Demo)?;
+    let files = Files::create(&services, &api_token).map_err(setup_failed)?;
     let common = Common {
         api_token,
         mesh_token,
@@ -81,9 +120,9 @@ pub(crate) async fn run(demo: Demo) -> Result<bool, RunError> {
             }
         }
     }
-    let revision = files.first_revision().map_err(RunError::Demo)?;
+    let revision = files.first_revision().map_err(setup_failed)?;
     let applied = bots[0].mesh_file.submit(revision.reveal().to_vec(), false).await;
-    applied.map_err(|(_, why)| RunError::Demo(why))?;
+    applied.map_err(|(_, why)| setup_failed(why))?;
     let mut screen = Screen::new(io::stdout());
     screen.introduce(&bots, hanging.is_some(), &common).map_err(RunError::Stdout)?;
     let deadline = demo.duration.map(|duration| begun + duration);

@@ -17,6 +17,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::io::{ErrorKind, Write};
 use std::net::{SocketAddr, TcpListener};
+use std::process::ExitCode;
 use std::sync::Arc;
 
 use canary_client::{AskError, local_bot};
@@ -29,16 +30,18 @@ use canary_net::Guard;
 use canary_net::tls::Mode;
 use canary_node::{Once, Prober, Protocol, Seed, Unmeasured};
 use canary_queries::json::{Mesh, Node, Pair, Pairs, Reach};
+use clap::{ArgMatches, Command};
 
-pub(crate) use self::findings::FindingWriter;
-use self::findings::Severity;
-use crate::commands::reach::answers;
+use self::findings::{FindingWriter, Severity};
+use crate::args::{settings, switch};
 use crate::error::RunError;
 use crate::inspect::{
     LARGE_LOST, LINES_MAX, Runs, TARGET_TIMEOUT, Way, is_own_target, joined, local, offsets,
     own_target, remedy, resolved,
 };
+use crate::invocation::{UNHEALTHY, drive, room};
 use crate::required::{Directions, Required};
+use crate::setup::{uncopied_files, with_service_variables};
 
 /// The most addresses of targets that are probed: a headless Service may have thousands.
 const ADDRESSES_MAX: usize = 64;
@@ -48,6 +51,40 @@ const DESCRIPTORS_LOW: u64 = 4096;
 const CLOCK_MILLIS_MAX: u64 = 5000;
 /// The finding about a direction in which no pair is required.
 const NOT_REQUIRED: &str = "none required by the reachability rules";
+
+pub(super) fn command() -> Command {
+    Command::new("doctor")
+        .about(
+            "Diagnose setup problems on this host: settings, addresses, ports, join targets and \
+             inbound connections",
+        )
+        .args(settings())
+        .arg(switch("no-join", "Don't ask the join targets to connect back to this host"))
+        .arg(switch("json", "Print one JSON object per finding"))
+        .after_help(
+            "Reads the same flags, environment variables and files as the bot. If the bot is \
+             already running, doctor uses its results. Otherwise it asks the join targets to \
+             connect back to this host, without joining the mesh.\n\
+             Exit codes: 0 no problems found, 1 the diagnosis couldn't run, 2 usage error, 3 a \
+             problem was found.",
+        )
+}
+
+pub(super) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
+    let mut problems = Vec::new();
+    let sources = with_service_variables(local_bot::sources(matches, &mut problems));
+    problems.extend(uncopied_files(&sources));
+    let mut out = io::stdout().lock();
+    let findings = FindingWriter::new(&mut out, matches.get_flag("json"), room());
+    let is_well = match Settings::parse(&sources, problems) {
+        Ok(settings) => {
+            let settings = local_bot::with_kept_token(settings).with_tested_directory();
+            drive(findings.examine(settings, !matches.get_flag("no-join")))?
+        }
+        Err(problems) => findings.refuse(&problems)?,
+    };
+    Ok(if is_well { ExitCode::SUCCESS } else { ExitCode::from(UNHEALTHY) })
+}
 
 /// Another node that answers at a join target.
 #[derive(Debug)]
@@ -60,7 +97,7 @@ struct Answering {
 impl<W: Write> FindingWriter<'_, W> {
     /// Reports mistakes in the configuration. They prevent all other checks, and each one contains
     /// its own advice.
-    pub(crate) fn refuse(mut self, problems: &[SettingError]) -> Result<bool, RunError> {
+    fn refuse(mut self, problems: &[SettingError]) -> Result<bool, RunError> {
         let add = |problem: &SettingError| {
             self.add(Severity::Problem, "settings", problem.to_string(), None)
         };
@@ -68,11 +105,7 @@ impl<W: Write> FindingWriter<'_, W> {
     }
 
     /// Runs all checks. Returns whether a bot with these settings works.
-    pub(crate) async fn examine(
-        mut self,
-        settings: Settings,
-        joins: bool,
-    ) -> Result<bool, RunError> {
+    async fn examine(mut self, settings: Settings, joins: bool) -> Result<bool, RunError> {
         self.all(settings, joins).await?;
         self.conclude().map_err(RunError::Stdout)
     }
@@ -554,7 +587,7 @@ impl<W: Write> FindingWriter<'_, W> {
                 "set --target to another host, or make this node a join target on that host";
             self.warn("join", found, remedy)?;
         }
-        if let Ok(Reach { state, .. }) = server.get(answers::PATH).await {
+        if let Ok(Reach { state, .. }) = server.get("/api/v2/reach").await {
             self.about_rules(&state)?;
         }
         if let Ok(pulse) = server.get("/api/v2/pulse").await {

@@ -1,11 +1,12 @@
 //! `canary-bot history`: whether the network was the cause of a problem, and the measurements that
 //! show it.
 
-use std::ffi::OsString;
 use std::io;
 use std::io::Write;
+use std::process::ExitCode;
 use std::time::Duration;
 
+use canary_client::local_bot::Access;
 use canary_client::{AskError, Client, Reply};
 use canary_core::Wall;
 use canary_history::{Answer, when};
@@ -13,17 +14,57 @@ use canary_insight::format;
 use canary_net::url::query;
 use canary_queries::json::{NoticeableFault, PairHistory, PairOnNetwork, PastMeasured};
 use canary_queries::words::Fact;
+use clap::{ArgMatches, Command};
 
-use crate::render::list::{meant, node_names};
+use crate::args::{network_args, pair, period, switch, with_help};
+use crate::error::RunError;
+use crate::invocation::{UNHEALTHY, UNKNOWN, chosen, node_name, print, request, room, server};
+use crate::lookup::{meant, node_names};
 use crate::render::short_names::folded;
 use crate::text::{escaped, printable, time};
 
 /// The most changes, and the most incidents, that are listed. `--json` has all.
 const CHANGES_MAX: usize = 20;
 
+pub(super) fn command() -> Command {
+    Command::new("history")
+        .about("Show whether the network between two nodes caused a problem")
+        .args(pair())
+        .args(period())
+        .arg(switch("json", "Print JSON"))
+        .args(network_args())
+        .mut_args(with_help("target", "The other node, or a service check"))
+        .mut_args(with_help(
+            "network",
+            "Only look at this network [default: every network that both nodes are on]",
+        ))
+        .after_help(
+            "Examples:\n  canary-bot history payments-7 db-1 --from 02:40 --to 02:55\n  \
+             canary-bot history payments-7 db-1 --from -2h\n  \
+             canary-bot history payments-7 tcp:db.example.net:5432\n  \
+             canary-bot history payments-7 db-1 --from yesterday 02:40-02:55 Europe/Berlin\n\n\
+             Exit codes: 0 it wasn't the network, 1 the request to the bot failed, \
+             2 usage error, 3 it was the network, 5 there isn't enough data to tell.",
+        )
+}
+
+pub(super) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
+    let server = server(matches, Access::Read)?;
+    let pair = ["source", "target"].map(|key| node_name(matches, key).unwrap_or_default());
+    let (from, to) = (chosen(matches, "from"), chosen(matches, "to"));
+    let past = request(PairPast::of(&server, pair, from, to))?;
+    let is_json = matches.get_flag("json");
+    print(|out| if is_json { past.write_json(out) } else { past.write(room(), out) })?;
+    Ok(match past.cause() {
+        Answer::NotNetwork => ExitCode::SUCCESS,
+        Answer::Network => ExitCode::from(UNHEALTHY),
+        Answer::Unknown => ExitCode::from(UNKNOWN),
+    })
+}
+
 /// The past of one pair.
 #[derive(Debug)]
-pub(crate) struct PairPast {
+struct PairPast {
     reply: Reply<PairHistory>,
     /// The URL of the page that shows it.
     page: String,
@@ -31,7 +72,7 @@ pub(crate) struct PairPast {
 
 impl PairPast {
     /// Requests the past of a pair. The bot parses the times.
-    pub(crate) async fn of(
+    async fn of(
         server: &Client,
         [source, target]: [String; 2],
         from: Option<&str>,
@@ -48,18 +89,18 @@ impl PairPast {
         Ok(Self { page: server.with_network(page(&server.url(), &reply.shape)), reply })
     }
 
-    pub(crate) fn cause(&self) -> Answer {
+    fn cause(&self) -> Answer {
         let is_it = |answer: &Answer| answer.as_str() == self.reply.shape.cause;
         [Answer::Network, Answer::NotNetwork].into_iter().find(is_it).unwrap_or(Answer::Unknown)
     }
 
     /// Writes JSON for programs.
-    pub(crate) fn write_json(&self, out: &mut impl Write) -> io::Result<()> {
+    fn write_json(&self, out: &mut impl Write) -> io::Result<()> {
         writeln!(out, "{}", escaped(&format!("{:#}", self.reply.json)))
     }
 
     /// Writes text for people. On a terminal, lines have at most `room` columns.
-    pub(crate) fn write(&self, room: Option<usize>, out: &mut impl Write) -> io::Result<()> {
+    fn write(&self, room: Option<usize>, out: &mut impl Write) -> io::Result<()> {
         out.write_all(folded(&self.lines().join("\n"), room).as_bytes())?;
         writeln!(out)
     }
@@ -186,36 +227,6 @@ impl PairPast {
     }
 }
 
-/// Joins the words of a time that was typed without quotes, as in `--at yesterday 10:42`.
-pub(crate) fn with_whole_times(mut arguments: Vec<OsString>) -> Vec<OsString> {
-    /// As in `Sat 26 Dec 2026 06:20:01 PM CET`.
-    const WORDS_MAX: usize = 7;
-    let mut flag = 0;
-    while let Some(argument) = arguments.get(flag) {
-        flag += 1;
-        if !["--at", "--from", "--to", "--since", "--until", "--month"]
-            .iter()
-            .any(|name| argument == name)
-        {
-            continue;
-        }
-        let words = arguments[flag..].iter().map_while(|word| word.to_str());
-        let words: Vec<_> = words.take(WORDS_MAX).collect();
-        // A node that is called `1` would pass for an offset. `date` writes the year last.
-        let is_whole = |count: &usize| {
-            let is_number = words[count - 1].bytes().all(|byte| byte.is_ascii_digit());
-            let time = words[..*count].join(" ");
-            let is_date = !when::has_time_of_day(&time);
-            (!is_number || *count > 4 || is_date) && when::is_time(&time)
-        };
-        if let Some(count) = (2..=words.len()).rev().find(is_whole) {
-            let time = words[..count].join(" ");
-            arguments.splice(flag..flag + count, [time.into()]);
-        }
-    }
-    arguments
-}
-
 /// The URL at which the page shows the pair: during its first break, or in the middle of the period.
 fn page(server: &str, past: &PairHistory) -> String {
     let wall = |text: &str| when::parse(text, Wall::from_unix_millis(0)).ok();
@@ -239,28 +250,6 @@ fn page(server: &str, past: &PairHistory) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_time_needs_no_quotes() {
-        for (typed, read) in [
-            ("--at yesterday 10:42 --json", "--at|yesterday 10:42|--json"),
-            (
-                "--from 90 min ago --to 2026-12-21 10:42 UTC",
-                "--from|90 min ago|--to|2026-12-21 10:42 UTC",
-            ),
-            ("--at Sat Dec 26 18:20:01 UTC 2026 a", "--at|Sat Dec 26 18:20:01 UTC 2026|a"),
-            ("--from 10:40 10:45 Europe/Berlin a b", "--from|10:40 10:45 Europe/Berlin|a|b"),
-            ("--month November 2026 a", "--month|November 2026|a"),
-            ("--from Saturday 10 pm mon", "--from|Saturday 10 pm|mon"),
-            ("--from 2pm 1 2", "--from|2pm|1|2"),
-            ("--from yesterday 2pm 1 2", "--from|yesterday 2pm|1|2"),
-            ("--from 10:42 1 2", "--from|10:42|1|2"),
-            ("--from yesterday db-1 --to", "--from|yesterday|db-1|--to"),
-        ] {
-            let arguments = with_whole_times(typed.split(' ').map(OsString::from).collect());
-            assert_eq!(arguments, read.split('|').collect::<Vec<_>>());
-        }
-    }
 
     #[test]
     fn the_link_shows_the_pair_while_it_fails() {

@@ -1,26 +1,74 @@
 //! `canary-bot incidents`: open and recent incidents, one per line.
 
+use std::io::Write as _;
+use std::process::ExitCode;
+
+use canary_client::local_bot::Access;
 use canary_client::{AskError, Client, Reply};
+use canary_daemon::log;
 use canary_net::url::query;
 use canary_queries::json::{Incident, Incidents};
 use canary_queries::words::{lasted, time};
+use clap::{ArgMatches, Command};
 
-use crate::render::list::{List, entries};
+use crate::args::{form_args, network_args, option, period};
+use crate::error::RunError;
+use crate::invocation::{chosen, form, print, request, room, server};
+use crate::render::list::{Form, List, entries};
 
 /// The period that is listed unless the user gives one.
 const DEFAULT_FROM: &str = "-24h";
 const COLUMNS: [&str; 5] = ["ID", "STARTED (UTC)", "DURATION", "SEVERITY", "WHAT"];
 
+pub(super) fn command() -> Command {
+    let state = option("state", "STATE", "Only show incidents in this state");
+    Command::new("incidents")
+        .about("List open and recent incidents")
+        .args(network_args())
+        .args(form_args())
+        .arg(state.value_parser(["open", "closed"]))
+        .args(period())
+        .after_help(
+            "By default, the list covers the last 24 hours. Open incidents come first, and each \
+             incident is shown at its worst. Use status to see the evidence for an open one.\n\n\
+             Examples:\n  canary-bot incidents\n  \
+             canary-bot incidents --from -7d --state closed\n\n\
+             Exit codes: 0 success, even with open incidents, 1 the request to the bot failed, \
+             2 usage error.",
+        )
+}
+
+pub(super) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
+    let server = server(matches, Access::Read)?;
+    let state = chosen(matches, "state");
+    let period = [chosen(matches, "from"), chosen(matches, "to")];
+    let IncidentList { list, has_gaps } = request(IncidentList::fetch(&server, state, period))?;
+
+    let form = form(matches);
+    if form == Form::Table && list.is_empty() {
+        let state = state.map(|state| format!("{state} ")).unwrap_or_default();
+        let when = if period == [None; 2] { "the last 24 hours" } else { "this period" };
+        print(|out| writeln!(out, "No {state}incidents in {when}."))?;
+    } else {
+        print(|out| list.write(form, room(), out))?;
+    }
+    if has_gaps {
+        let warning = "this bot has no record of part of this period, so incidents may be missing";
+        log::say(format!("canary-bot: {warning}"));
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
 /// The incidents that were open at some time in a period.
-pub(crate) struct IncidentList {
+struct IncidentList {
     /// Open incidents come first, and within each state the newest.
-    pub(crate) list: List,
+    list: List,
     /// Whether the bot has no record of part of the period, so that incidents may be missing.
-    pub(crate) has_gaps: bool,
+    has_gaps: bool,
 }
 
 impl IncidentList {
-    pub(crate) async fn fetch(
+    async fn fetch(
         server: &Client,
         state: Option<&str>,
         [from, to]: [Option<&str>; 2],

@@ -1,8 +1,8 @@
-//! `canary-bot probe`: finds its targets, its credentials and its network.
+//! `canary-bot probe`: measures other bots, or runs a service check once.
 
-pub(crate) mod check;
-pub(crate) mod ping;
-pub(crate) mod trial;
+mod check;
+mod ping;
+mod trial;
 
 use std::io;
 use std::io::Write as _;
@@ -12,21 +12,87 @@ use std::time::Duration;
 
 use canary_client::local_bot::Access;
 use canary_client::{AskError, local_bot, read_token};
-use canary_config::own_address;
 use canary_config::sources::SettingError;
 use canary_config::tokens::{Purpose, TokenSource};
+use canary_config::{own_address, time};
 use canary_core::Target;
 use canary_daemon::log;
 use canary_daemon::secrets::SecretsError;
 use canary_net::Token;
 use canary_net::tls::{Material, Materials, Mode, PlainText, Set};
 use canary_node::Prober;
-use clap::ArgMatches;
+use clap::{Arg, ArgMatches, Command, value_parser};
 
 use self::ping::Ping;
+use crate::args::{option, switch};
 use crate::error::RunError;
 use crate::invocation::{FAILED, chosen, drive, refuse, request};
-use crate::render::list;
+use crate::lookup;
+
+pub(super) fn command() -> Command {
+    let path = |name, help| option(name, "PATH", help);
+    let length =
+        |name, default, help| option(name, "TIME", help).default_value(default).value_parser(time);
+    let targets = Arg::new("target").required(true).num_args(1..).value_name("NODE|HOST:PORT");
+    let count = option("count", "NUMBER", "Stop after this many probes [default: none]");
+    Command::new("probe")
+        .about("Measure the round-trip time to other bots, like ping, or run a service check once")
+        .arg(targets.help(
+            "Names of nodes that the bot on this host knows, any bot's address and mesh port, or \
+             service checks as in --check",
+        ))
+        .arg(count.short('c').value_parser(value_parser!(u64).range(1..)))
+        .arg(switch(
+            "size",
+            "Find the largest packet size that gets through, instead of measuring round-trip time",
+        ))
+        .arg(option(
+            "network",
+            "NAME",
+            "Additional network to probe over, as named in the local bot's --network [default: \
+             the main network]",
+        ))
+        .arg(length("interval", "1s", "Time between probes").short('i'))
+        .arg(length("timeout", "3s", "How long to wait for a response"))
+        .arg(
+            path("ca-cert-path", "PEM file with the CAs to trust. Enables TLS")
+                .alias("push-ca-cert-path"),
+        )
+        .arg(
+            path("server-cert-path", "PEM file with the certificate to present")
+                .requires("server-key-path")
+                .requires("ca-cert-path"),
+        )
+        .arg(
+            path("server-key-path", "PEM file with the certificate's private key")
+                .requires("server-cert-path"),
+        )
+        .arg(path("mesh-token-file", "File with a mesh token on its first line"))
+        .arg(
+            option(
+                "tls",
+                "MODE",
+                "shared: TLS derived from the mesh token. none: plain text [default: same as the \
+                 bot on this host]",
+            )
+            .value_parser(["shared", "none"])
+            .hide_possible_values(true)
+            .conflicts_with("ca-cert-path")
+            .requires_if("none", "mesh-token-file"),
+        )
+        .arg(switch("json", "Print one JSON object per probe"))
+        .after_help(
+            "If you pass neither certificates nor --mesh-token-file, the command uses the local \
+             bot's, provided it can read them. Without mutual TLS, it only sends that mesh token \
+             to known nodes.\n\n\
+             A service check runs once at each of its addresses, and shows how long each phase \
+             took. Only --ca-cert-path and --json apply to it, and exit code 1 means that it \
+             failed.\n\n\
+             Exit codes: 0 every target responded at least once, 1 a target never responded, 2 \
+             usage error. With --size, 1 means that large packets don't reach a target. Ctrl-C \
+             stops the command and prints a summary.",
+        )
+}
 
 fn network(matches: &ArgMatches) -> Option<String> {
     chosen(matches, "network").map(|name| name.trim().to_ascii_lowercase())
@@ -37,7 +103,7 @@ async fn source_in(network: &str) -> Result<Option<IpAddr>, AskError> {
     let own = local_bot::client(Access::Read).verdict(None).await?.shape.node;
     let address_in = async |network| {
         let nodes =
-            list::node_targets(&local_bot::client(Access::Read).in_network(network)).await?;
+            lookup::node_targets(&local_bot::client(Access::Read).in_network(network)).await?;
         let target = nodes.into_iter().find(|(name, _)| *name == own);
         Ok::<_, AskError>(target.and_then(|(_, target)| target.parse::<SocketAddr>().ok()))
     };
@@ -110,10 +176,10 @@ fn credentials(
 /// The targets of `probe`, and whether the bot on this host knows a node at each of them.
 fn targets(matches: &ArgMatches) -> Result<(Vec<Target>, bool), RunError> {
     let server = local_bot::client(Access::Read).in_network(network(matches).as_deref());
-    let known = request(list::node_targets(&server)).unwrap_or_default();
+    let known = request(lookup::node_targets(&server)).unwrap_or_default();
     let names: Vec<_> = known.iter().map(|(name, _)| name.clone()).collect();
     let target = |text: &String| {
-        let name = list::meant(&names, text.clone()).ok();
+        let name = lookup::meant(&names, text.clone()).ok();
         let address =
             known.iter().find(|(of, _)| Some(of) == name.as_ref()).map_or(text, |of| &of.1);
         let shares = |of: &&(String, String)| of.1 == *address && Some(&of.0) != name.as_ref();
@@ -123,8 +189,15 @@ fn targets(matches: &ArgMatches) -> Result<(Vec<Target>, bool), RunError> {
                  which node responded"
             ));
         }
-        canary_config::target(address)
-            .map_err(|why| RunError::Target(canary_config::shown(text).into_owned(), why))
+        canary_config::target(address).map_err(|why| {
+            let text = canary_config::shown(text);
+            RunError::Usage(
+                format!(
+                    "{text:?} is neither a node known to the local bot nor a valid address: {why}"
+                )
+                .into(),
+            )
+        })
     };
     let given = matches.get_many("target").into_iter().flatten();
     let targets: Vec<Target> = given.map(target).collect::<Result<_, _>>()?;
@@ -132,7 +205,7 @@ fn targets(matches: &ArgMatches) -> Result<(Vec<Target>, bool), RunError> {
     Ok((targets, are_known))
 }
 
-pub(crate) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
+pub(super) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     if matches.get_many::<String>("target").into_iter().flatten().any(|text| check::is_check(text))
     {
         return check::run(matches);

@@ -17,7 +17,7 @@ use crate::invocation::{print, request, room, server};
 use crate::render::short_names::folded;
 use crate::text::{escaped, printable, time};
 
-pub(crate) fn command() -> Command {
+pub(super) fn command() -> Command {
     Command::new("pulse")
         .about("Show brief interruptions, low packet loss and idle timeouts")
         .arg(switch(
@@ -29,7 +29,7 @@ pub(crate) fn command() -> Command {
         .after_help("Exit codes: 0 success, 1 the request to the bot failed, 2 usage error.")
 }
 
-pub(crate) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
+pub(super) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let server = server(matches, Access::Read)?;
     let Reply { shape, json }: Reply<Pulse> = request(server.reply("/api/v2/pulse"))?;
     let mut lines = vec![shape.summary, String::new()];

@@ -1,6 +1,6 @@
 //! The command `reach`.
 
-pub(crate) mod answers;
+mod answers;
 
 use std::io::Write as _;
 use std::process::ExitCode;
@@ -19,7 +19,7 @@ use crate::invocation::{UNKNOWN, node_name, print, request, room, server};
 use crate::render::short_names::folded;
 use crate::text::{escaped, rule_flag};
 
-pub(crate) fn command() -> Command {
+pub(super) fn command() -> Command {
     let [source, target] = pair().map(|node| node.required(false));
     let suggest = Command::new("suggest")
         .about(
@@ -43,7 +43,7 @@ pub(crate) fn command() -> Command {
         .after_help("Exit codes: 0 success, 1 the request to the bot failed, 2 usage error.")
 }
 
-pub(crate) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
+pub(super) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     if let Some((_, matches)) = matches.subcommand() {
         return suggest(matches);
     }

@@ -2,32 +2,63 @@
 
 use std::io;
 use std::io::Write;
+use std::process::ExitCode;
 
+use canary_client::local_bot::Access;
 use canary_client::{AskError, Client, Reply};
 use canary_insight::format;
 use canary_net::url::query;
 use canary_queries::json::{Checks, NodeRoute, RouteHop, RouteTrace};
+use clap::{ArgMatches, Command};
 use unicode_width::UnicodeWidthStr as _;
 
-use crate::render::list::{meant, node_names};
+use crate::args::{network_args, pair, switch, with_help};
+use crate::error::RunError;
+use crate::invocation::{UNHEALTHY, UNKNOWN, node_name, print, request, room, server};
+use crate::lookup::{meant, node_names};
 use crate::render::short_names::folded;
 use crate::text::{escaped, or_unknown, printable, time};
 
 /// The spaces between two columns.
 const GAP: usize = 2;
 
+pub(super) fn command() -> Command {
+    Command::new("route")
+        .about("Trace the route between two nodes, and show where packets stop")
+        .args(pair())
+        .mut_args(with_help("target", "The other node, or a service check"))
+        .arg(switch("json", "Print JSON"))
+        .args(network_args())
+        .after_help(
+            "Each node runs a fresh trace towards the other. The bots must run on Linux, but \
+             need no privileges.\n\n\
+             Exit codes: 0 packets arrive, 1 the request to the bot failed, 2 usage error, 3 \
+             packets don't arrive, 5 a direction couldn't be traced.",
+        )
+}
+
+pub(super) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
+    let server = server(matches, Access::Read)?;
+    let pair = ["source", "target"].map(|key| node_name(matches, key).unwrap_or_default());
+    let route = request(PairRoute::of(&server, pair))?;
+    let is_json = matches.get_flag("json");
+    print(|out| if is_json { route.write_json(out) } else { route.write(room(), out) })?;
+    Ok(match route.works() {
+        Some(true) => ExitCode::SUCCESS,
+        Some(false) => ExitCode::from(UNHEALTHY),
+        None => ExitCode::from(UNKNOWN),
+    })
+}
+
 /// The route between two nodes, in both directions.
 #[derive(Debug)]
-pub(crate) struct PairRoute {
+struct PairRoute {
     reply: Reply<NodeRoute>,
 }
 
 impl PairRoute {
     /// Asks a bot for the route. Both nodes trace it for the answer.
-    pub(crate) async fn of(
-        server: &Client,
-        [source, target]: [String; 2],
-    ) -> Result<Self, AskError> {
+    async fn of(server: &Client, [source, target]: [String; 2]) -> Result<Self, AskError> {
         let nodes = node_names(server).await?;
         let is_reversed = meant(&nodes, source.clone()).is_err() && is_check(server, &source).await;
         let [source, target] = if is_reversed { [target, source] } else { [source, target] };
@@ -42,7 +73,7 @@ impl PairRoute {
 
     /// Whether packets arrive in both directions. `None` if a direction was not traced, and the other
     /// one does not fail.
-    pub(crate) fn works(&self) -> Option<bool> {
+    fn works(&self) -> Option<bool> {
         let NodeRoute { there, back, check, .. } = &self.reply.shape;
         let back = if check.is_some() { there } else { back };
         let ends = [there, back].map(|way| way.now.as_ref().map(|trace| trace.end.as_str()));
@@ -53,12 +84,12 @@ impl PairRoute {
     }
 
     /// Writes JSON for programs.
-    pub(crate) fn write_json(&self, out: &mut impl Write) -> io::Result<()> {
+    fn write_json(&self, out: &mut impl Write) -> io::Result<()> {
         writeln!(out, "{}", escaped(&format!("{:#}", self.reply.json)))
     }
 
     /// Writes text for people. On a terminal, lines have at most `room` columns.
-    pub(crate) fn write(&self, room: Option<usize>, out: &mut impl Write) -> io::Result<()> {
+    fn write(&self, room: Option<usize>, out: &mut impl Write) -> io::Result<()> {
         let NodeRoute { source, target, answer, loss, there, back, .. } = &self.reply.shape;
         let mut lines = vec![answer.clone()];
         lines.extend(loss.clone());

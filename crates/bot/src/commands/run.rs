@@ -1,9 +1,8 @@
-//! Starts a bot, or only checks its configuration.
+//! `canary-bot run`: starts a bot, or only checks its configuration.
 
 use std::process::ExitCode;
 use std::time::Duration;
 
-use canary_client::local_bot;
 use canary_config::changes::ConfigFiles;
 use canary_config::flags::Key;
 use canary_config::local::Local;
@@ -11,29 +10,35 @@ use canary_config::sources::{SettingError, Sources};
 use canary_config::{Rejection, Settings, flags};
 use canary_daemon::error::DaemonError;
 use canary_daemon::{Ended, log, systemd};
-use clap::ArgMatches;
+use clap::{ArgMatches, Command};
 use tokio::signal::unix::{SignalKind, signal};
 use tracing::Level;
 
-use crate::commands::alert::test;
+use crate::args::settings;
+use crate::dry_run::conclude_check;
 use crate::error::RunError;
-use crate::invocation::{FAILED, NAME_TAKEN, USAGE, drive, refuse};
-use crate::setup::with_service_variables;
+use crate::invocation::{FAILED, NAME_TAKEN, USAGE, drive};
+
+pub(super) const AFTER_HELP: &str = "Examples:\n  \
+    canary-bot demo\n  \
+    canary-bot --name eagle --target bird-owl:8081 --target bird-hawk:8081\n  \
+    canary-bot status\n  \
+    canary-bot status --server bird-owl:8080 --token-file token\n\n\
+    Exit codes: 0 success, 1 failure, 2 usage or configuration error, 4 another running node has \
+    this name.\n\
+    Flags override environment variables, which override the configuration file. An empty \
+    variable counts as unset.\n\
+    Documentation: https://github.com/canary-bot/canary-bot/tree/main/docs";
 
 /// The pause between two attempts while a temporary problem keeps the bot from starting.
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
-/// `config check`.
-pub(crate) fn check(matches: &ArgMatches) -> ExitCode {
-    let mut problems = Vec::new();
-    let sources = with_service_variables(local_bot::sources(matches, &mut problems));
-    match Settings::parse(&sources, problems) {
-        Ok(settings) => test::conclude_check(&sources, settings.with_tested_directory(), true),
-        Err(problems) => refuse(&problems),
-    }
+pub(super) fn command() -> Command {
+    let run = Command::new("run").about("Run the bot");
+    run.args(settings()).after_help(AFTER_HELP)
 }
 
-pub(crate) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
+pub(super) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let mut attempt = Attempt::new(matches);
     if attempt.temporary_problems().is_some() {
         let Some(later) = drive(wait_until_cleared(attempt, matches))? else {
@@ -97,7 +102,7 @@ async fn wait_until_cleared(
 
 fn run_with(settings: Settings, sources: &Sources) -> Result<ExitCode, RunError> {
     if settings.dry_run {
-        return Ok(test::conclude_check(sources, settings.with_tested_directory(), false));
+        return Ok(conclude_check(sources, settings.with_tested_directory(), false));
     }
     let settings = settings.with_default_directory(sources);
     let is_json = settings.log.json;

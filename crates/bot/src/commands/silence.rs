@@ -15,13 +15,13 @@ use serde_json::json;
 use crate::args::{form_args, network_args, option, server_args, switch, with_help};
 use crate::error::RunError;
 use crate::invocation::{author, chosen, form, print, request, room, server};
-use crate::render::list;
+use crate::lookup;
 use crate::render::list::List;
 use crate::text::{escaped, printable};
 
 const PATH: &str = "/api/v2/silences";
 
-pub(crate) fn command() -> Command {
+pub(super) fn command() -> Command {
     let words = "What to silence (nodes, labels such as zone=b, service checks or an open \
         incident's ID), followed by the reason";
     let from = "When the silence starts, such as 22:00, \"tomorrow 06:00 Europe/Berlin\" or +2h. \
@@ -78,7 +78,7 @@ pub(crate) fn command() -> Command {
         )
 }
 
-pub(crate) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
+pub(super) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     match matches.subcommand() {
         Some(("list", matches)) => show(matches)?,
         Some((_, matches)) => end(matches)?,
@@ -93,9 +93,9 @@ fn set(matches: &ArgMatches) -> Result<(), RunError> {
     let reason = words.pop().unwrap_or_default();
     words.extend(matches.get_flag("all").then(|| EVERYTHING.to_owned()));
     let silence: Silence = request(async {
-        let nodes = list::node_names(&server).await?;
+        let nodes = lookup::node_names(&server).await?;
         // A list shows names without their domain.
-        let whole = |word: String| list::meant(&nodes, word.clone()).unwrap_or(word);
+        let whole = |word: String| lookup::meant(&nodes, word.clone()).unwrap_or(word);
         let new = NewSilence {
             covers: words.into_iter().map(whole).collect(),
             reason: whole(reason),

@@ -6,10 +6,9 @@ use std::process::ExitCode;
 
 use clap::{Arg, ArgMatches, Command};
 
-use crate::args::group;
 use crate::credentials;
 use crate::error::RunError;
-use crate::invocation::{chosen, drive, print};
+use crate::invocation::{chosen, drive, group, print};
 use crate::setup::rotation::{Kind, Rotated, Step, rotate};
 use crate::setup::{SetupError, secret_input};
 
@@ -22,12 +21,12 @@ const ROTATION: &str = "To rotate the mesh token, run add, use and prune in that
     sudo canary-bot token add mesh < new-token\n\n\
     Exit codes: 0 the step succeeded, 1 it failed, 2 usage or configuration error.";
 
-pub(crate) fn command() -> Command {
+pub(super) fn command() -> Command {
     let path = Arg::new("path").required(true).value_name("PATH");
     let new = Command::new("new")
         .about("Write a random token to a new file that only its owner can read")
         .arg(path.help("File to create, which must not exist yet. Use - for stdout"));
-    group("token", "Create and rotate tokens").after_help(ROTATION).subcommands([
+    group("token", "Create and rotate tokens", &[]).after_help(ROTATION).subcommands([
         new,
         step("add", "Accept a new token in addition to the old ones", &["mesh", "api"]),
         step("use", "Start sending the new mesh token to other bots", &["mesh"]),
@@ -40,7 +39,7 @@ fn step(name: &'static str, about: &'static str, kinds: &'static [&'static str])
     Command::new(name).about(about).arg(kind.value_parser(kinds.to_vec())).after_help(ROTATION)
 }
 
-pub(crate) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
+pub(super) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let (name, matches) = matches.subcommand().expect("the parser requires a subcommand");
     let step = match name {
         "add" => Step::Add,

@@ -4,23 +4,55 @@ mod screen;
 
 use std::io;
 use std::io::Write as _;
+use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use canary_client::local_bot::Access;
 use canary_client::{AskError, Client};
+use canary_daemon::log;
 use canary_net::url::query;
 use canary_queries::json::Incidents;
+use clap::{ArgMatches, Command};
 use ratatui::crossterm::event;
 use ratatui::crossterm::event::Event;
 use screen::{KeyAction, Loaded, Screen};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
+use crate::args::{at, metric, network_args, switch};
 use crate::error::RunError;
+use crate::invocation::{chosen, drive, room, server};
 use crate::render::matrix::Grid;
 use crate::render::service_check::Services;
 use crate::render::status::Status;
 use crate::text::escaped;
+
+pub(super) fn command() -> Command {
+    Command::new("top")
+        .about("Show a live view of the mesh: the matrix, the verdict and incidents")
+        .args(network_args())
+        .arg(metric())
+        .arg(at())
+        .arg(switch("once", "Print one snapshot and exit"))
+        .arg(switch("json", "Print one snapshot as JSON and exit"))
+}
+
+pub(super) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
+    let server = server(matches, Access::Read)?;
+    let (metric, at) = (chosen(matches, "metric").unwrap_or("total"), chosen(matches, "at"));
+    let is_terminal = io::IsTerminal::is_terminal(&io::stdout());
+    drive(async {
+        if matches.get_flag("json") {
+            return once_json(&server, metric, at).await;
+        }
+        if matches.get_flag("once") || !is_terminal {
+            return once(&server, metric, at, room()).await;
+        }
+        watch(server, metric, at, log::colours(&io::stdout())).await
+    })?;
+    Ok(ExitCode::SUCCESS)
+}
 
 /// How often the bot is asked. A larger matrix costs it more.
 fn refresh(nodes: usize) -> Duration {
@@ -46,7 +78,7 @@ async fn load(server: &Client, metric: &str, at: Option<&str>) -> Result<Loaded,
 }
 
 /// Prints the content of the screen once.
-pub(crate) async fn once(
+async fn once(
     server: &Client,
     metric: &str,
     at: Option<&str>,
@@ -61,11 +93,7 @@ pub(crate) async fn once(
 
 /// Prints the same as JSON for programs: the verdict and the open incidents, as in
 /// `status --json`, and the matrix.
-pub(crate) async fn once_json(
-    server: &Client,
-    metric: &str,
-    at: Option<&str>,
-) -> Result<(), RunError> {
+async fn once_json(server: &Client, metric: &str, at: Option<&str>) -> Result<(), RunError> {
     let mut all = Status::of(server, at).await?.into_json();
     all["matrix"] =
         server.get(&query("/api/v2/matrix", &[("metric", Some(metric)), ("at", at)])).await?;
@@ -75,7 +103,7 @@ pub(crate) async fn once_json(
 }
 
 /// Shows the screen until the user quits. With `at`, it shows that time.
-pub(crate) async fn run(
+async fn watch(
     server: Client,
     metric: &str,
     at: Option<&str>,

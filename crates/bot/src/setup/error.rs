@@ -1,6 +1,7 @@
 //! Why a host was not set up.
 
 use std::io;
+use std::io::Write;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
@@ -10,6 +11,7 @@ use canary_daemon::secrets::SecretsError;
 use canary_net::tls::SHARED_TOKEN_LENGTH_MIN;
 
 use super::invitation::InvitationError;
+use crate::error::RunError;
 
 /// Why `init`, `join` or a step of a rotation failed. The host is then as it was before, unless the error says otherwise.
 #[derive(Debug, thiserror::Error)]
@@ -117,7 +119,7 @@ pub(crate) enum RotationError {
 
 impl SetupError {
     /// Whether the error is a mistake in the arguments or the settings.
-    pub(crate) fn is_usage(&self) -> bool {
+    fn is_usage(&self) -> bool {
         matches!(
             self,
             Self::InvitationInArguments
@@ -126,5 +128,11 @@ impl SetupError {
                 | Self::Unread(..)
                 | Self::Settings(_)
         )
+    }
+}
+
+impl From<SetupError> for RunError {
+    fn from(error: SetupError) -> Self {
+        if error.is_usage() { Self::Usage(error.into()) } else { Self::failed(error) }
     }
 }

@@ -26,7 +26,7 @@ use super::invitation::PREFIX;
 use super::plan::{MESH_TOKEN, is_set_up, text_of};
 use super::service::Service;
 use super::{ANSWER_TIMEOUT, interruption, needs_restart, undone, verdict};
-use crate::render::list;
+use crate::lookup;
 use crate::text::printable;
 
 /// A bot that is not restarted needs up to five seconds to read its files again.
@@ -160,7 +160,7 @@ async fn check_published(step: Step, token: &Token) -> Result<(), SetupError> {
 /// Fails if a node that the bot of this host reaches now would refuse it with these settings.
 async fn check_peers(settings: &Settings) -> Result<(), SetupError> {
     let prober = Prober::new(ANSWER_TIMEOUT, Secrets::load(settings)?.1.mesh);
-    let peers = list::reached_nodes(&local_bot::client(Access::Read)).await;
+    let peers = lookup::reached_nodes(&local_bot::client(Access::Read)).await;
     let mut peers = peers.map_err(|error| SetupError::Service(with_causes(&error)))?;
     for attempt in 0..ATTEMPTS {
         if attempt > 0 && !peers.is_empty() {

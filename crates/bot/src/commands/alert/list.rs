@@ -21,7 +21,7 @@ use crate::text::{escaped, printable};
 /// A table has at most so many messages of a receiver, and as many faults without one.
 const SHOWN_MAX: usize = 20;
 
-pub(crate) fn list_command() -> Command {
+pub(super) fn command() -> Command {
     Command::new("list")
         .about(
             "List each receiver's open alerts and recent notifications, and explain any \
@@ -32,7 +32,7 @@ pub(crate) fn list_command() -> Command {
         .after_help("Exit codes: 0 success, 1 the request to the bot failed, 2 usage error.")
 }
 
-pub(crate) fn list(matches: &ArgMatches) -> Result<ExitCode, RunError> {
+pub(super) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let server = server(matches, Access::Read)?;
     let Reply { shape, json }: Reply<Alerts> = request(server.reply(Alerts::PATH))?;
     print(|out| match form(matches) {

@@ -1,14 +1,12 @@
-//! The tests of the set-up that ask the running bot: `alert test` and `config check`.
+//! `canary-bot alert test`: sends a test notification, through the running bot if there is one.
 
 use std::io::Write as _;
-use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 
 use canary_client::local_bot::Access;
 use canary_client::{AskError, Client, local_bot};
 use canary_config::Settings;
-use canary_config::changes::UNREADABLE_REMEDY;
 use canary_config::entries::Entries;
 use canary_config::flags::Key;
 use canary_config::local::Local;
@@ -22,8 +20,10 @@ use canary_delivery::alerts::watchdog::Watchdog;
 use canary_delivery::alerts::{AlertReceiver, receivers_digest};
 use canary_net::url::query;
 use canary_queries::json::{AlertTest, ReceiverTest, Setup};
-use clap::ArgMatches;
+use clap::{Arg, ArgMatches, Command};
 
+use crate::args::{option, settings};
+use crate::dry_run::is_file_of;
 use crate::error::RunError;
 use crate::invocation::{FAILED, chosen, drive, print, refuse, request, server};
 use crate::setup::uncopied_files;
@@ -35,7 +35,33 @@ const RECEIVER_SETTINGS: [Key; 4] =
 /// The bot gives up a test before this command does.
 const ANSWER_TIMEOUT: Duration = TEST_TIMEOUT.saturating_add(Duration::from_secs(10));
 
-pub(crate) fn alert(matches: &ArgMatches) -> Result<ExitCode, RunError> {
+pub(super) fn command() -> Command {
+    let server = "API address of the bot that should send the test [default: the bot on this host]";
+    Command::new("test")
+        .about(
+            "Have the running bot send a test alert and its resolution to each receiver, and \
+             ping its watchdog",
+        )
+        .arg(
+            Arg::new("receiver")
+                .value_name("RECEIVER")
+                .help("Only test the receiver with this name"),
+        )
+        .arg(option("server", "URL", server).env("CANARY_SERVER"))
+        .args(settings())
+        .after_help(
+            "Run this on the bot's host, with sudo or as its user. From anywhere else, pass an \
+             operator token with --token-file.\n\
+             \n\
+             If you pass --alert-url or --watchdog-url, or no bot is running on this host, the \
+             command sends the test itself. It reads the same flags, environment variables and \
+             files as the bot.\n\
+             Exit codes: 0 every receiver accepted the alert, 1 a receiver didn't or the bot \
+             needs a restart, 2 usage or configuration error.",
+        )
+}
+
+pub(super) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let mut problems = Vec::new();
     let sources = local_bot::sources(matches, &mut problems);
     let settings = Settings::parse_for_command(&sources, problems);
@@ -95,14 +121,6 @@ fn is_for_another_bot(sources: &Sources, settings: Option<&Settings>, setup: &Se
 fn has_other_watchdog(settings: Option<&Settings>, setup: &Setup) -> bool {
     let here = settings.and_then(|settings| settings.watchdog.as_ref()).map(Watchdog::digest);
     here.is_some() && here != setup.watchdog_digest
-}
-
-/// Whether a bot was started with the file of these settings.
-fn is_file_of(sources: &Sources, setup: &Setup) -> bool {
-    let given = sources.get(Key::Config).and_then(|given| given.values.last());
-    let real = |path: &str| Path::new(path).canonicalize().ok();
-    let used = setup.config_file.as_deref().and_then(real);
-    used.is_some() && used == real(given.map_or(local_bot::CONFIG, String::as_str))
 }
 
 /// Lets a running bot send the test. It fails, too, if that bot has other receivers than `settings`.
@@ -237,41 +255,4 @@ fn show(AlertTest { receivers: tests, watchdog }: &AlertTest) -> Result<bool, Ru
         }
     }
     Ok(tests.iter().chain(watchdog).all(|test| test.problem.is_none()))
-}
-
-fn runs_this_version(settings: &Settings) -> bool {
-    let answer = request(local_bot::described(settings).get::<serde_json::Value>("/version"));
-    answer.is_ok_and(|answer| answer["version"] == crate::VERSION)
-}
-
-/// Ends the check of valid settings. If it `asks` the running bot, that one may still refuse them.
-pub(crate) fn conclude_check(sources: &Sources, mut settings: Settings, asks: bool) -> ExitCode {
-    let uncopied = if asks { uncopied_files(sources) } else { Vec::new() };
-    if !uncopied.is_empty() {
-        return refuse(&uncopied);
-    }
-    if asks
-        && let Ok(setup) = request(local_bot::described(&settings).get(Setup::PATH))
-        && is_file_of(sources, &setup)
-    {
-        let refusal = |error: &String| {
-            let error = printable(error);
-            SettingError(format!(
-                "the running bot would fail to restart: {error}; {UNREADABLE_REMEDY}"
-            ))
-        };
-        // During an upgrade, the old bot objects to settings that only the new one knows.
-        if !setup.errors.is_empty() && runs_this_version(&settings) {
-            return refuse(&Vec::from_iter(setup.errors.iter().map(refusal)));
-        }
-        if setup.needs_restart {
-            let warning = "the settings have changed since the bot started; restart it";
-            settings.warnings.push(warning.to_owned());
-        }
-    }
-    for warning in &settings.warnings {
-        log::say(format!("canary-bot: warning: {warning}"));
-    }
-    log::say("canary-bot: the configuration is valid".to_owned());
-    ExitCode::SUCCESS
 }

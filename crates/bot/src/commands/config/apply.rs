@@ -1,6 +1,7 @@
-//! The commands about the mesh file: `config apply`, `get`, `new-key` and `schema`.
+//! `canary-bot config apply`: gives the whole mesh a new mesh file.
 
-use std::fmt::Write as _;
+mod proposal;
+
 use std::io;
 use std::io::{IsTerminal as _, Write as _};
 use std::process::ExitCode;
@@ -8,26 +9,23 @@ use std::time::Duration;
 
 use canary_client::local_bot::Access;
 use canary_config::sources::SettingError;
-use canary_config::tables::schema;
 use canary_config::{Variables, mesh_file, time};
 use canary_daemon::log;
-use canary_queries::json::{MeshFile, Revision};
 use clap::{Arg, ArgMatches, Command};
-use serde::Deserialize as _;
 
-use super::proposal::Proposal;
+use self::proposal::Proposal;
+use crate::admin_key;
 use crate::args::{option, server_args, switch};
 use crate::error::RunError;
 use crate::invocation::{FAILED, NOT_ACCEPTED, author, chosen, print, refuse, request, server};
-use crate::text::{escaped, printable};
-use crate::{admin_key, credentials};
+use crate::text::printable;
 
 /// A bot validates the whole file before it responds.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The author appears in every bot's events.
 const AUTHOR_CHARS_MAX: usize = 80;
 
-pub(crate) fn commands() -> [Command; 4] {
+pub(super) fn command() -> Command {
     let key = format!(
         "File with the administrator's key [default: the key in the {} variable, or else {}]",
         admin_key::VARIABLE,
@@ -35,7 +33,7 @@ pub(crate) fn commands() -> [Command; 4] {
     );
     let timeout = "How long to wait for all live nodes [default: 1m, and longer in a large mesh]";
     let by = "Who is making this change, as shown on every node [default: USER at HOST]";
-    let apply = Command::new("apply")
+    Command::new("apply")
         .about("Set the checks, receivers and reachability rules of the whole mesh from one file")
         .arg(
             Arg::new("file")
@@ -59,25 +57,10 @@ pub(crate) fn commands() -> [Command; 4] {
              https://owl:8080 \\\n    --token-file api-token --ca-cert-path api-ca.pem\n\n\
              Exit codes: 0 all live nodes run the file, 1 it wasn't applied or the request to the \
              bot failed, 2 usage error or invalid file, 6 some live nodes don't run it yet.",
-        );
-    let get = Command::new("get")
-        .about("Print the checks, receivers and reachability rules in force, without secrets")
-        .arg(switch("json", "Print JSON"))
-        .args(server_args())
-        .after_help(
-            "Prints the mesh file, followed by the bot's local entries as comments. If the mesh \
-             has no file yet, it prints the local entries as one to start from.\n\n\
-             Exit codes: 0 success, 1 the request to the bot failed, 2 usage error.",
-        );
-    let path = Arg::new("path").required(true).value_name("PATH");
-    let new_key = Command::new("new-key")
-        .about("Create an administrator's key for signing the mesh file, and print its public half")
-        .arg(path.help("File to create for the secret half, which must not exist yet"));
-    let schema = Command::new("schema").about("Print the mesh file's JSON Schema, for editors");
-    [apply, get, new_key, schema]
+        )
 }
 
-pub(crate) fn apply(matches: &ArgMatches) -> Result<ExitCode, RunError> {
+pub(super) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let path = chosen(matches, "file").unwrap_or_default();
     let file =
         match mesh_file::read(path.as_ref(), Variables::new(&|name| std::env::var(name).ok())) {
@@ -121,50 +104,4 @@ fn is_confirmed() -> bool {
     let _ = write!(io::stderr(), "Apply it anyway? [y/N] ");
     let answer = io::stdin().lines().next().and_then(Result::ok).unwrap_or_default();
     ["y", "yes"].contains(&answer.trim().to_lowercase().as_str())
-}
-
-pub(crate) fn get(matches: &ArgMatches) -> Result<ExitCode, RunError> {
-    let server = server(matches, Access::Read)?;
-    let json: serde_json::Value = request(server.get(MeshFile::PATH))?;
-    if matches.get_flag("json") {
-        print(|out| writeln!(out, "{}", escaped(&format!("{json:#}"))))?;
-        return Ok(ExitCode::SUCCESS);
-    }
-    let file = MeshFile::deserialize(&json).map_err(|why| server.unreadable(why))?;
-    print(|out| as_toml(&file).lines().try_for_each(|line| writeln!(out, "{}", escaped(line))))?;
-    for problem in &file.problems {
-        log::say(format!("canary-bot: warning: {}", printable(problem)));
-    }
-    Ok(ExitCode::SUCCESS)
-}
-
-/// Applying the result mustn't move one host's entries into the mesh file unnoticed.
-fn as_toml(MeshFile { node, revision, text, local_text, .. }: &MeshFile) -> String {
-    let Some(Revision { number, applied_at, by, .. }) = revision else {
-        return format!("# {node} has no mesh file. These are its local entries.\n{local_text}");
-    };
-    let mut toml = format!("# Revision {number}, applied by {by} at {applied_at}.\n{text}");
-    if !local_text.is_empty() {
-        let _ = writeln!(toml, "\n# {node} also has these local entries:");
-        for line in local_text.lines() {
-            let _ = writeln!(toml, "{}", format!("# {line}").trim_end());
-        }
-    }
-    toml
-}
-
-pub(crate) fn new_key(matches: &ArgMatches) -> Result<ExitCode, RunError> {
-    let path = chosen(matches, "path").unwrap_or_default();
-    let public = credentials::admin_key_new(path.as_ref())?;
-    log::say(format!(
-        "Wrote {path}. Keep it secret, and back it up. Give every bot its public half as the \
-         setting admin-public-key:"
-    ));
-    print(|out| writeln!(out, "{public}"))?;
-    Ok(ExitCode::SUCCESS)
-}
-
-pub(crate) fn schema() -> Result<ExitCode, RunError> {
-    print(|out| out.write_all(schema::text().as_bytes()))?;
-    Ok(ExitCode::SUCCESS)
 }

@@ -54,7 +54,7 @@ impl Common {
         let mut problems = Vec::new();
         let sources = Sources::of_text(Path::new("demo.toml"), &text, &mut problems);
         let mut settings = Settings::parse(&sources, problems)
-            .map_err(|problems| RunError::Demo(problems[0].to_string()))?;
+            .map_err(|problems| super::setup_failed(problems[0].to_string()))?;
         settings.content.history.directory = Some(self.directory.join(name));
         let local = Local::new(&settings, &sources);
         Ok((settings, local))

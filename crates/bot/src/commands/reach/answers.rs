@@ -13,13 +13,12 @@ use canary_net::url::query;
 use canary_queries::json::{Column, Matrix, PairRules, Reach, RulesState};
 use serde_json::{Value, json};
 
-use crate::render::list::{Form, List, meant, node_names};
+use crate::lookup::{meant, node_names};
+use crate::render::list::{Form, List};
 use crate::render::short_names::folded;
-use crate::text::printable;
+use crate::text::{printable, some_of};
 
-pub(crate) const PATH: &str = "/api/v2/reach";
-/// More names would hide the other notes.
-const NAMES_MAX: usize = 8;
+pub(super) const PATH: &str = "/api/v2/reach";
 
 /// Writes a table of the rules, and their problems.
 pub(crate) fn write_rules(
@@ -191,9 +190,4 @@ struct Present {
     index: usize,
     name: NodeName,
     labels: Labels,
-}
-
-/// The first names of a list, and the number of the others.
-pub(crate) fn some_of(names: &[String]) -> String {
-    printable(&format::list_up_to(NAMES_MAX, names))
 }

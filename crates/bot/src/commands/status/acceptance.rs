@@ -4,8 +4,8 @@ use canary_client::Client;
 use canary_insight::{Kind, format};
 use canary_queries::json::{Incident, Nodes, Pairs, RuleState};
 
-use crate::commands::reach::answers::some_of;
 use crate::render::status::Status;
+use crate::text::some_of;
 
 /// Describes everything that keeps the mesh from passing. Empty if it passes.
 pub(crate) fn missing(status: &Status, nodes_min: usize) -> Vec<String> {

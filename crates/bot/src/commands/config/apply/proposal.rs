@@ -1,5 +1,4 @@
-//! `canary-bot config apply`: signs a mesh file, gives it to one bot, and follows it through the
-//! mesh.
+//! Signs a mesh file, gives it to one bot, and follows it through the mesh.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
