@@ -13,8 +13,11 @@ use crate::files::files_below;
 /// have none. A function, a method or a loop is easier to read, so these numbers may only fall.
 const CLOSURES_MAX: &[(&str, usize)] = &[
     ("api", 93),
-    ("bot", 215),
+    ("bot", 116),
+    ("client", 2),
+    ("config", 45),
     ("core", 131),
+    ("daemon", 42),
     ("delivery", 28),
     ("history", 64),
     ("net", 19),

@@ -2,7 +2,7 @@
 //! tokens, and the administrator's key.
 
 use std::io;
-use std::io::{Write, Write as _};
+use std::io::Write as _;
 use std::net::IpAddr;
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use bytesize::ByteSize;
 use canary_core::{CheckTarget, Target, one_line};
-use canary_net::origin::{OriginError, has_login};
+use canary_net::definition::has_login;
+use canary_net::origin::OriginError;
 use canary_net::url::encoded;
 use canary_net::{Definition, IpNet};
 use canary_node::{CheckSetting, Seed};

@@ -1,7 +1,7 @@
 //! Removes characters around a value, and splits a text with several values. The rules are the same
 //! for flags, variables and files.
 
-use canary_net::origin::has_login;
+use canary_net::definition::has_login;
 use canary_node::CheckSetting;
 use toml::de::DeValue;
 

@@ -29,7 +29,7 @@ use self::stored::StoredFile;
 use crate::error::DaemonError;
 use crate::networks::Additional;
 use crate::outbound::Outbound;
-use crate::run_apart;
+use crate::threads::run_apart;
 
 /// The state that outlasts a change of the host's address. Clones share it.
 #[derive(Clone, Debug)]

@@ -21,8 +21,9 @@ use tracing::{info, warn};
 pub(crate) use self::driver::Driver;
 pub use self::reports::Explained;
 use self::reports::Latest;
+use crate::error::DaemonError;
 use crate::networks::Additional;
-use crate::{DaemonError, run_apart};
+use crate::threads::run_apart;
 
 /// A problem of the rules is logged once it has lasted this long. Shorter ones are usual while bots
 /// start, or get new rules one after the other.

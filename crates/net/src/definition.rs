@@ -1,10 +1,11 @@
 //! A check, a receiver or a watchdog as data, whichever source it comes from.
 
+use std::net::Ipv4Addr;
+
 use canary_core::{Secret, one_line};
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
 use crate::options::Options;
-use crate::origin::has_login;
 
 /// An address and its options. Any part of it may be a secret.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -65,6 +66,34 @@ pub fn split(text: &str) -> (&str, Options) {
         }
     }
     (one_line::address(text), options)
+}
+
+/// Whether a URL looks like `USER:PASSWORD@HOST`.
+///
+/// A password with an unescaped `/`, `?` or `#` ends the authority early, so a parser would take
+/// `http://me:2031/x@shop` for a path on the host `me`, and we would publish it.
+pub fn has_login(url: &str) -> bool {
+    let Some((_, rest)) = url.split_once("://") else { return false };
+    let (authority, tail) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
+    let (host, port) = authority.rsplit_once(':').unwrap_or((authority, "80"));
+    if authority.contains('@') {
+        return true;
+    }
+    if authority.starts_with('[') || host.parse::<Ipv4Addr>().is_ok() {
+        // No user has such a name.
+        return false;
+    }
+    if port.parse::<u16>().is_err() {
+        return tail.contains('@');
+    }
+    tail.match_indices('@').any(|(at, _)| {
+        let (before, after) = (&tail[..at], &tail[at + 1..]);
+        let is_value = before.split_once(['?', '#']).is_some_and(|(_, keys)| keys.contains('='));
+        let next = after.split('/').next().unwrap_or_default();
+        // As in `/@scope/package`.
+        let is_handle = before.ends_with('/') && !next.contains(['.', ':']);
+        (authority.contains(':') || before.contains(':')) && !is_value && !is_handle
+    })
 }
 
 #[cfg(test)]

@@ -1,10 +1,9 @@
 //! An HTTP or mail server that is given by its URL, and connections to it.
 
-use std::fmt;
-use std::io;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::str::FromStr;
 use std::sync::Arc;
+use std::{fmt, io};
 
 use bytes::Bytes;
 use http::Uri;
@@ -19,7 +18,7 @@ use tokio_rustls::client::TlsStream;
 
 use crate::Stream;
 use crate::connect::connect_first;
-use crate::definition::Definition;
+use crate::definition::{Definition, has_login};
 use crate::options::Options;
 use crate::tls::Facts;
 
@@ -66,34 +65,6 @@ pub enum DialError {
     Tls { origin: String, source: io::Error },
     #[error("{origin} does not speak HTTP")]
     Http { origin: String, source: hyper::Error },
-}
-
-/// Whether a URL looks like `USER:PASSWORD@HOST`.
-///
-/// A password with an unescaped `/`, `?` or `#` ends the authority early, so a parser would take
-/// `http://me:2031/x@shop` for a path on the host `me`, and we would publish it.
-pub fn has_login(url: &str) -> bool {
-    let Some((_, rest)) = url.split_once("://") else { return false };
-    let (authority, tail) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
-    let (host, port) = authority.rsplit_once(':').unwrap_or((authority, "80"));
-    if authority.contains('@') {
-        return true;
-    }
-    if authority.starts_with('[') || host.parse::<Ipv4Addr>().is_ok() {
-        // No user has such a name.
-        return false;
-    }
-    if port.parse::<u16>().is_err() {
-        return tail.contains('@');
-    }
-    tail.match_indices('@').any(|(at, _)| {
-        let (before, after) = (&tail[..at], &tail[at + 1..]);
-        let is_value = before.split_once(['?', '#']).is_some_and(|(_, keys)| keys.contains('='));
-        let next = after.split('/').next().unwrap_or_default();
-        // As in `/@scope/package`.
-        let is_handle = before.ends_with('/') && !next.contains(['.', ':']);
-        (authority.contains(':') || before.contains(':')) && !is_value && !is_handle
-    })
 }
 
 impl FromStr for Origin {

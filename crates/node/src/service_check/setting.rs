@@ -153,7 +153,7 @@ impl CheckSetting {
             let (text, labels) = (published("host", "")?, Labels::default());
             return Ok(Self { text, probe: None, address, options, from, labels });
         }
-        if canary_net::origin::has_login(target) {
+        if canary_net::definition::has_login(target) {
             return Err(canary_net::origin::OriginError::UserInfo.to_string());
         }
         let kind = kind_of(target).ok_or_else(|| {

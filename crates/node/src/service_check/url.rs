@@ -12,8 +12,9 @@ use std::time::{Duration, Instant};
 
 use canary_core::{CheckReport, Failure, Target};
 use canary_net::Definition;
+use canary_net::definition::has_login;
 use canary_net::options::{OptionSpec, OptionValue};
-use canary_net::origin::{Origin, OriginError, has_login};
+use canary_net::origin::{Origin, OriginError};
 use canary_net::outbound::{self, Proxy};
 use futures_util::future::BoxFuture;
 use http::{HeaderMap, Method, StatusCode, header};

@@ -9,7 +9,7 @@ use canary_config::sources::{Given, Origin, Sources};
 use canary_delivery::alerts::watchdog::Watchdog;
 use canary_delivery::alerts::{AlertReceiver, receiver_label};
 use canary_net::Definition;
-use canary_net::origin::has_login;
+use canary_net::definition::has_login;
 use canary_node::CheckSetting;
 use clap::{ArgMatches, Command};
 use serde_json::json;

@@ -7,26 +7,26 @@ use canary_config::flags::Key;
 use canary_config::own_address;
 use canary_net::origin::Origin;
 
-use crate::error::AskError;
+use super::error::AskError;
 
 /// An address at which a bot may listen.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Endpoint {
+pub(super) struct Endpoint {
     /// `http://HOST:PORT` or `https://HOST:PORT`, without a slash at its end. A path follows if the
     /// API is below one.
-    pub(crate) url: String,
+    pub(super) url: String,
     /// Connect to this address instead of the URL's host. The certificate must match the URL's
     /// host.
-    pub(crate) address: Option<SocketAddr>,
+    pub(super) address: Option<SocketAddr>,
     /// Whether the token is sent there.
-    pub(crate) gets_token: bool,
+    pub(super) gets_token: bool,
     /// Whether `url` only has `http` because the user gave no scheme, and leads to another host.
-    pub(crate) tries_https: bool,
+    pub(super) tries_https: bool,
 }
 
 impl Endpoint {
     /// Parses the value of `--server`. Also returns the `USER:PASSWORD` in it, if there is one.
-    pub(crate) fn parse(text: &str) -> Result<(Self, Option<&str>), AskError> {
+    pub(super) fn parse(text: &str) -> Result<(Self, Option<&str>), AskError> {
         let text = text.trim().trim_matches(canary_core::is_invisible);
         let (scheme, rest) = text.split_once("://").unwrap_or(("", text));
         // An address that is copied from a browser may also have a query and a fragment. They
@@ -49,7 +49,7 @@ impl Endpoint {
     }
 
     /// The same address with `https`.
-    pub(crate) fn https_url(&self) -> String {
+    pub(super) fn https_url(&self) -> String {
         self.url.replacen("http://", "https://", 1)
     }
 }

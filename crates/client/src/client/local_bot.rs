@@ -16,8 +16,8 @@ use canary_config::tokens::TokenSource;
 use canary_net::tls::{ApiAuthority, Material};
 use clap::{Arg, ArgMatches, Command};
 
-use crate::endpoint::Endpoint;
-use crate::{AskError, Client};
+use super::endpoint::Endpoint;
+use super::{AskError, Client};
 
 /// The settings of the bot, as installed by the package and used by its systemd unit.
 pub const CONFIG: &str = "/etc/canary-bot/config.toml";

@@ -9,7 +9,7 @@ use canary_config::tokens::{NO_TOKEN, TOKEN_FILE_BYTES_MAX, TokenSource, token_l
 use canary_net::Token;
 use http::HeaderValue;
 
-use crate::error::AskError;
+use super::error::AskError;
 
 /// Reads the first token of a file, or of the pipe that a shell creates for `<(COMMAND)`.
 pub fn read_token(path: &str) -> Result<Token, AskError> {
@@ -29,7 +29,7 @@ fn read_pipe(path: &str) -> Result<Token, Box<dyn std::error::Error>> {
 }
 
 /// User and password of a URL, encoded for HTTP Basic authentication (RFC 7617).
-pub(crate) fn basic_auth(login: &str) -> HeaderValue {
+pub(super) fn basic_auth(login: &str) -> HeaderValue {
     let mut login: Vec<u8> = percent_encoding::percent_decode_str(login).collect();
     if !login.contains(&b':') {
         login.push(b':');

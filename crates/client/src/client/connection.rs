@@ -9,17 +9,17 @@ use http::{HeaderName, HeaderValue, Method, Request, Response, header};
 use http_body_util::Full;
 use hyper::body::Incoming;
 
-use crate::Client;
-use crate::endpoint::Endpoint;
-use crate::error::AskError;
-use crate::response::check_port;
+use super::Client;
+use super::endpoint::Endpoint;
+use super::error::AskError;
+use super::response::check_port;
 
 /// Carries the bot's token if a proxy in front of the bot needs `Authorization`.
 const TOKEN_BEHIND_PROXY: HeaderName = HeaderName::from_static("canary-authorization");
 
 impl Client {
     /// Sends a request to the first endpoint that accepts a connection.
-    pub(crate) async fn send(
+    pub(super) async fn send(
         &self,
         method: Method,
         path: &str,

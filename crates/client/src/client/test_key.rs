@@ -8,7 +8,7 @@ use canary_api::TestKey;
 use canary_net::origin::Origin;
 use canary_queries::json::{NewAlertTest, Setup};
 
-use crate::Client;
+use super::Client;
 
 /// Far more than a key needs.
 const FILE_BYTES_MAX: u64 = 1024;

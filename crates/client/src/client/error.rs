@@ -7,7 +7,7 @@ use canary_config::flags::Key;
 use canary_net::tls::TlsError;
 use http::StatusCode;
 
-use crate::RESPONSE_BYTES_MAX;
+use super::RESPONSE_BYTES_MAX;
 
 /// Why a request to a bot failed.
 #[derive(Debug, thiserror::Error)]
@@ -74,7 +74,7 @@ pub enum AskError {
 }
 
 impl AskError {
-    pub(crate) fn broken(
+    pub(super) fn broken(
         url: &str,
         why: impl Into<Box<dyn std::error::Error + Send + Sync>>,
     ) -> Self {

@@ -13,11 +13,11 @@ use hyper::body::Incoming;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::error::AskError;
-use crate::{Client, RESPONSE_BYTES_MAX};
+use super::error::AskError;
+use super::{Client, RESPONSE_BYTES_MAX};
 
 /// How long a command waits for a bot that's handling too many queries.
-pub(crate) const BUSY_WAIT_MAX: Duration = Duration::from_secs(60);
+pub(super) const BUSY_WAIT_MAX: Duration = Duration::from_secs(60);
 
 /// When to repeat a request that the bot had no room for.
 fn retry_after(response: &Response<Incoming>) -> Option<Duration> {

@@ -12,12 +12,12 @@ use hyper::body::Incoming;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::error::AskError;
-use crate::{Client, RESPONSE_BYTES_MAX, WANTS_TOKEN};
+use super::error::AskError;
+use super::{Client, RESPONSE_BYTES_MAX, WANTS_TOKEN};
 
 impl Client {
     /// Returns the body of a response if it has the expected status.
-    pub(crate) async fn expect_status(
+    pub(super) async fn expect_status(
         &self,
         response: Response<Incoming>,
         expected: StatusCode,
@@ -38,7 +38,7 @@ impl Client {
         }
     }
 
-    pub(crate) async fn read_body(
+    pub(super) async fn read_body(
         &self,
         response: Response<Incoming>,
         expected: StatusCode,
@@ -79,7 +79,7 @@ impl Client {
 }
 
 /// Passes a response on, unless it shows that the user picked the wrong port or scheme.
-pub(crate) async fn check_port(
+pub(super) async fn check_port(
     response: Response<Incoming>,
     url: &str,
     is_https: bool,
