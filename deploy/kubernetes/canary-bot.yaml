@@ -8,10 +8,10 @@ metadata:
   name: canary-canary-bot
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.6.0
+    helm.sh/chart: canary-bot-0.7.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
 automountServiceAccountToken: false
 ---
@@ -22,10 +22,10 @@ metadata:
   name: canary-canary-bot-config
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.6.0
+    helm.sh/chart: canary-bot-0.7.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
 type: Opaque
 stringData:
@@ -39,10 +39,10 @@ metadata:
   name: canary-canary-bot
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.6.0
+    helm.sh/chart: canary-bot-0.7.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
 data:
   CANARY_DAEMON_SET: "canary/canary-canary-bot"
@@ -65,8 +65,8 @@ metadata:
     app.kubernetes.io/instance: canary
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: canary-bot
-    app.kubernetes.io/version: 0.6.0
-    helm.sh/chart: canary-bot-0.6.0
+    app.kubernetes.io/version: 0.7.0
+    helm.sh/chart: canary-bot-0.7.0
   name: canary-canary-bot-state
   namespace: canary
 ---
@@ -76,10 +76,10 @@ kind: ClusterRole
 metadata:
   name: canary-canary-canary-bot
   labels:
-    helm.sh/chart: canary-bot-0.6.0
+    helm.sh/chart: canary-bot-0.7.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [""]
@@ -98,10 +98,10 @@ kind: ClusterRoleBinding
 metadata:
   name: canary-canary-canary-bot
   labels:
-    helm.sh/chart: canary-bot-0.6.0
+    helm.sh/chart: canary-bot-0.7.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -119,10 +119,10 @@ metadata:
   name: canary-canary-bot
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.6.0
+    helm.sh/chart: canary-bot-0.7.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups:
@@ -149,8 +149,8 @@ metadata:
     app.kubernetes.io/instance: canary
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: canary-bot
-    app.kubernetes.io/version: 0.6.0
-    helm.sh/chart: canary-bot-0.6.0
+    app.kubernetes.io/version: 0.7.0
+    helm.sh/chart: canary-bot-0.7.0
   name: canary-canary-bot-state
   namespace: canary
 rules:
@@ -163,10 +163,10 @@ metadata:
   name: canary-canary-bot
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.6.0
+    helm.sh/chart: canary-bot-0.7.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -186,8 +186,8 @@ metadata:
     app.kubernetes.io/instance: canary
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: canary-bot
-    app.kubernetes.io/version: 0.6.0
-    helm.sh/chart: canary-bot-0.6.0
+    app.kubernetes.io/version: 0.7.0
+    helm.sh/chart: canary-bot-0.7.0
   name: canary-canary-bot-state
   namespace: canary
 roleRef:
@@ -207,10 +207,10 @@ metadata:
   name: canary-canary-bot-api
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.6.0
+    helm.sh/chart: canary-bot-0.7.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: api
 spec:
@@ -234,10 +234,10 @@ metadata:
   name: canary-canary-bot-mesh
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.6.0
+    helm.sh/chart: canary-bot-0.7.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: mesh
 spec:
@@ -261,10 +261,10 @@ metadata:
   name: canary-canary-bot-peers
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.6.0
+    helm.sh/chart: canary-bot-0.7.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: peers
 spec:
@@ -287,10 +287,10 @@ metadata:
   name: canary-canary-bot
   namespace: canary
   labels:
-    helm.sh/chart: canary-bot-0.6.0
+    helm.sh/chart: canary-bot-0.7.0
     app.kubernetes.io/name: canary-bot
     app.kubernetes.io/instance: canary
-    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/version: "0.7.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   updateStrategy:
@@ -310,7 +310,7 @@ spec:
         sidecar.istio.io/inject: "false"
       annotations:
         # These checksums restart the pods when a setting that they can't reload changes, and only then.
-        checksum/config: e2152f615aec77f869b676c7b1ea0b7c286923a2a89f421f56c01e7ef6479ef3
+        checksum/config: 8aea9489fbd6aa4847f0cc49f1df8f2f303893274aa5f69621f81fbbc1b8fad6
         checksum/secret: 01ba4719c80b6fe911b091a7c05124b64eeece964e09c058ef8f9805daca546b
         linkerd.io/inject: disabled
     spec:
@@ -331,7 +331,7 @@ spec:
           value: 0 65535
       containers:
         - name: canary-bot
-          image: ghcr.io/canary-bot/canary-bot:0.6.0
+          image: ghcr.io/canary-bot/canary-bot:0.7.0
           imagePullPolicy: IfNotPresent
           args: [run]
           env:
