@@ -38,7 +38,7 @@ pub enum ValueKind {
 
 impl ValueKind {
     /// The text that stands for a value in the help and in the sample file.
-    pub(crate) fn placeholder(self) -> &'static str {
+    pub fn placeholder(self) -> &'static str {
         match self {
             Self::Name => "NAME",
             Self::Label => "KEY=VALUE",
@@ -63,7 +63,7 @@ pub struct Flag {
     /// The flag without dashes, which is also the key in a file. The variable is the same name in
     /// capitals, with `MESH_` before it.
     pub name: &'static str,
-    pub(crate) short: Option<char>,
+    pub short: Option<char>,
     pub takes: FlagValues,
     pub kind: ValueKind,
     /// The default value, or a description if the default depends on something else.

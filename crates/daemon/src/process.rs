@@ -16,7 +16,6 @@ use canary_core::{MemberList, RowEntry, Topic};
 use canary_net::Token;
 use canary_node::{Bot, End};
 use tokio::signal::unix::{Signal, SignalKind, signal};
-use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 use tracing::{error, info, warn};
 

@@ -1,7 +1,6 @@
 //! Why a host was not set up.
 
 use std::io;
-use std::io::Write;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 

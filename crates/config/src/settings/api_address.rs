@@ -25,7 +25,7 @@ pub struct Api {
     /// The port of the mesh.
     pub mesh_port: u16,
     /// The host in its certificate, if it uses TLS.
-    pub(crate) certified: Option<String>,
+    pub certified: Option<String>,
     /// The authorities that a client must trust in this case.
     pub ca: Vec<Material>,
     /// Whether the settings name no CA for its certificate. The file is no substitute, because after a
