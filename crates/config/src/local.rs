@@ -93,3 +93,28 @@ impl Local {
         rules.map(ToString::to_string).collect()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use std::path::Path;
+
+    use super::*;
+
+    #[test]
+    fn no_stage_of_the_settings_prints_a_secret() {
+        let text = "name = 'owl'\nlisten-address = '127.0.0.1'\ntoken = 'hush-0123456789abcdef'\n\
+            watchdog-url = 'http://127.0.0.1/hush'\nalert-url = 'http://127.0.0.1/hush?hush'\n\
+            check = 'http://127.0.0.1/hush?hush#hide=path&hide=content&contains=hush'\n\
+            [[receiver]]\nurl = 'http://127.0.0.2/hush'";
+        let mut problems = Vec::new();
+        let sources = Sources::of_text(Path::new("config.toml"), text, &mut problems);
+        let settings = Settings::parse(&sources, problems).unwrap();
+        let local = Local::new(&settings, &sources);
+        let document = local.document();
+        assert_eq!((document.checks.len(), document.receivers.len()), (1, 2));
+        let printed = format!("{sources:?} {settings:?} {local:?} {document:?}");
+        assert!(!printed.contains("hush"), "{printed}");
+    }
+}

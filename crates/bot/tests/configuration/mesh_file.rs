@@ -118,10 +118,14 @@ fn submit(bot: &Bot, file: &[u8]) -> u16 {
 }
 
 fn signed(number: u32, mesh: MeshName, target: &str, key: &AdminKey) -> Vec<u8> {
+    let check = Entry { title: "only".into(), address: Value::public(target), ..Entry::default() };
+    sign(number, mesh, vec![check], key)
+}
+
+fn sign(number: u32, mesh: MeshName, checks: Vec<Entry>, key: &AdminKey) -> Vec<u8> {
     let header =
         Header { mesh, number, signed_at: Wall::from_unix_millis(1), author: "a test".into() };
-    let check = Entry { title: "only".into(), address: Value::public(target), ..Entry::default() };
-    let document = Document { checks: vec![check], ..Document::default() };
+    let document = Document { checks, ..Document::default() };
     Revision::sign(header, document, key).unwrap().reveal().to_vec()
 }
 
@@ -224,6 +228,32 @@ fn a_forged_older_truncated_or_oversized_file_changes_nothing() {
     }
     assert_eq!(submit(bot, &next), 200);
     eventually!(SOON, || in_force(&mesh.bots[1])["revision"]["number"] == 6);
+}
+
+#[test]
+fn a_stored_or_relayed_revision_loads_without_the_entries_that_a_bot_cannot_run() {
+    let _turn = beside_others();
+    let mut mesh = Mesh::trusting(2);
+    let checks = [("later", "later:127.0.0.1"), ("known", CLOSED)].map(|(name, target)| Entry {
+        title: name.into(),
+        address: Value::public(target),
+        options: [("name".to_owned(), vec![Value::public(name)])].into(),
+    });
+    let file = sign(7, MeshName::default(), checks.into(), &admin());
+    assert_eq!(submit(&mesh.bots[0], &file), 422);
+
+    mesh.bots[0].kill();
+    let stored = format!("{}/mesh-file.secret", mesh.bots[0].name());
+    mesh.directory.write(&stored, &STANDARD.encode(file));
+    mesh.bots[0] = mesh.bots[0].plan.start();
+    let warning = "skipping the check later in the mesh file";
+    for (index, bot) in mesh.bots.iter().enumerate() {
+        eventually!(SOON, || in_force(bot)["revision"]["number"] == 7);
+        mesh.await_output(index, &["checks"], "known");
+        assert_contains(&in_force(bot)["problems"].to_string(), &[warning]);
+        eventually!(SOON, || bot.logged().contains(warning));
+    }
+    mesh.await_output(1, &["status"], "can't run all of the configured checks");
 }
 
 #[test]
