@@ -4,15 +4,18 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::process::Stdio;
 
+use canary_core::MeshName;
+use canary_mesh_file::Entry;
 use serde_json::{Value, json};
 use socket2::{Domain, Socket, Type};
 
 use crate::support::pki::Directory;
+use crate::support::revisions::{send, sign};
 use crate::support::tools::said;
 use crate::support::webhook::Webhook;
 use crate::support::{
-    Bot, beside_others, eventually, free_port_at, get_json, own_address, plans_with, settle,
-    stdout, throughout,
+    Bot, beside_others, eventually, free_port_at, get_json, own_address, patience, plans_with,
+    settle, stdout, throughout, wait,
 };
 use crate::{
     ALL_TURNS, MESSAGE, Program, REPEATED_WITHIN, STEP, assert_messages, includes, messages,
@@ -195,4 +198,32 @@ fn a_mesh_file_its_open_alert_and_a_silence_survive_the_upgrade() {
     let _db_service = service(db);
     wait_for_messages(&receivers, 2);
     throughout(ALL_TURNS, || assert_messages(&receivers, &[&opened, &closed]));
+}
+
+#[test]
+#[ignore = "full tier: needs the binary of the last release"]
+fn a_file_that_the_last_release_cannot_run_is_refused_with_the_bots_to_upgrade() {
+    let _turn = beside_others();
+    let mut mesh = Mesh::start();
+    let key = std::fs::read_to_string(mesh.directory.path("admin-key")).unwrap().parse().unwrap();
+    let address = canary_mesh_file::Value::public("later:127.0.0.1");
+    let check = Entry { title: "new".into(), address, ..Entry::default() };
+    let file = sign(1, MeshName::default(), vec![check], &key);
+    let last = mesh.bots[BOTS - 1].name().to_owned();
+    let waits =
+        format!("{last} still runs 0.6, which doesn't support the check new; upgrade it first");
+
+    // No release knows this check, so it's merely invalid once nothing has to wait.
+    for (upgraded, expected) in
+        [(0..BOTS - 1, &*waits), (BOTS - 1..BOTS, "the check new is invalid")]
+    {
+        mesh.bots[upgraded].iter_mut().for_each(restart_as_current);
+        settle(&mesh.bots);
+        let mut response = String::new();
+        let is_refused = wait(patience(STEP), || {
+            response = std::io::read_to_string(send(&mesh.bots[0], &file)).unwrap();
+            response.contains(expected)
+        });
+        assert!(is_refused.is_some(), "{response}");
+    }
 }

@@ -2,25 +2,25 @@
 //! run.
 //! `deploy/host_guides.rs` does the same with hosts from `init` and `join`.
 
-use std::io::{Read as _, Write as _};
-use std::net::TcpStream;
+use std::io::Read as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::{Command, Output, Stdio};
 use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use canary_core::{MeshName, Wall};
+use canary_core::MeshName;
 use canary_history::when;
-use canary_mesh_file::{AdminKey, Document, Entry, Header, Revision, Value};
+use canary_mesh_file::{AdminKey, Entry, Value};
 
 use crate::support::lab::Lab;
 use crate::support::old_bot::OldBot;
 use crate::support::pki::Directory;
+use crate::support::revisions::{send, sign, submit};
 use crate::support::webhook::Webhook;
 use crate::support::{
     Bot, TOKEN, assert_contains, assert_exit, beside_others, bot_command, eventually, get,
-    get_json, mesh_of, plans, secs, settle, status_of, stdout, throughout,
+    get_json, mesh_of, plans, secs, settle, stdout, throughout,
 };
 
 const SOON: Duration = secs(20);
@@ -97,36 +97,9 @@ fn in_force(bot: &Bot) -> serde_json::Value {
     get_json(bot.api(), "/api/v2/config").unwrap_or_default()
 }
 
-/// Submits any bytes, without waiting for the response.
-fn send(bot: &Bot, file: &[u8]) -> TcpStream {
-    let body = format!(r#"{{"file":"{}"}}"#, STANDARD.encode(file));
-    let mut stream = TcpStream::connect(bot.api()).unwrap();
-    let head = format!(
-        "POST /api/v2/config HTTP/1.0\r\nAuthorization: Bearer {TOKEN}\r\n\
-         Content-Type: application/json\r\nContent-Length: {}\r\n\r\n",
-        body.len()
-    );
-    stream.write_all((head + &body).as_bytes()).unwrap();
-    stream
-}
-
-/// The same, and returns the status of the response.
-fn submit(bot: &Bot, file: &[u8]) -> u16 {
-    let mut response = [0; 12];
-    send(bot, file).read_exact(&mut response).unwrap();
-    status_of(&String::from_utf8_lossy(&response)).unwrap()
-}
-
 fn signed(number: u32, mesh: MeshName, target: &str, key: &AdminKey) -> Vec<u8> {
     let check = Entry { title: "only".into(), address: Value::public(target), ..Entry::default() };
     sign(number, mesh, vec![check], key)
-}
-
-fn sign(number: u32, mesh: MeshName, checks: Vec<Entry>, key: &AdminKey) -> Vec<u8> {
-    let header =
-        Header { mesh, number, signed_at: Wall::from_unix_millis(1), author: "a test".into() };
-    let document = Document { checks, ..Document::default() };
-    Revision::sign(header, document, key).unwrap().reveal().to_vec()
 }
 
 #[test]

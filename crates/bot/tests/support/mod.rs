@@ -18,6 +18,7 @@ pub mod old_bot;
 pub mod pace;
 pub mod pki;
 pub mod puppet;
+pub mod revisions;
 pub mod routers;
 pub mod skip;
 pub mod tools;
@@ -34,9 +35,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, Once, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::time::{Duration, SystemTime};
 
-use serde_json::Value;
-
 pub use client::*;
+use serde_json::Value;
 pub use waiting::*;
 
 pub const TOKEN: &str = "a-token-for-tests";
