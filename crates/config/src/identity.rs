@@ -52,15 +52,15 @@ impl Identity for AlertReceiver {
     /// Unlike a check, a destination is one receiver under any name, or it would hear everything
     /// twice.
     fn is_same(&self, other: &Self) -> bool {
-        self.is_variant_of(other) || self.name().is_some_and(|name| other.name() == Some(name))
+        self.has_destination_of(other) || self.name().is_some_and(|name| other.name() == Some(name))
     }
 
     fn is_equal(&self, other: &Self) -> bool {
-        self.is_variant_of(other) && self.has_options_of(other)
+        self.has_destination_of(other) && self.has_options_of(other)
     }
 
     fn is_variant_of(&self, other: &Self) -> bool {
-        self.has_destination_of(other)
+        self.has_destination_of(other) && self.url().scheme() == other.url().scheme()
     }
 }
 
@@ -106,6 +106,7 @@ mod tests {
         let cases = [
             ("https://chat/a#name=a", "https://chat/a#name=b", [true, true, true]),
             ("http://alerts:9093", "http://alerts:9093/api/v2/alerts", [true, true, true]),
+            ("https://chat/a", "http://chat/a", [true, true, false]),
             ("https://chat/a", "https://chat/a#wait=1m", [true, false, true]),
             ("https://chat/a#name=a", "https://chat/b#name=a", [true, false, false]),
             ("https://chat/a#token-file=/a", "https://chat/a#token-file=/b", [false, false, false]),

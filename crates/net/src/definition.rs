@@ -58,12 +58,11 @@ impl Definition {
 pub fn split(text: &str) -> (&str, Options) {
     let mut options = Options::default();
     for option in one_line::options(text) {
-        match option.split_once('=') {
-            Some((name, value)) => {
-                options.push(name, &percent_decode_str(value).decode_utf8_lossy())
-            }
-            None => options.push_bare(option),
-        }
+        let Some((name, value)) = option.split_once('=') else {
+            options.push_bare(option);
+            continue;
+        };
+        options.push(name, &percent_decode_str(value).decode_utf8_lossy());
     }
     (one_line::address(text), options)
 }

@@ -147,15 +147,23 @@ impl List {
         if entries.iter().any(|entry| entry == text) {
             return Ok(());
         }
-        if entries.iter().filter(|entry| self.is_replaced(entry, text)).count() > 1 {
-            return Err(SettingError(format!(
-                "--{}: several checks have this address; add #name= to say which one to replace",
-                self.key()
-            )));
+        let mut replaced =
+            Vec::from_iter(entries.iter_mut().filter(|of| self.is_replaced(of, text)));
+        // A host may have one receiver in two spellings.
+        if self == Self::Receivers && replaced.len() > 1 {
+            let new = Definition::parse(text);
+            replaced.sort_by_key(|old| Definition::parse(old).address() != new.address());
+            replaced.truncate(1);
         }
-        match entries.iter_mut().find(|entry| self.is_replaced(entry, text)) {
-            Some(same) => text.clone_into(same),
-            None => entries.push(text.to_owned()),
+        match &mut replaced[..] {
+            [] => entries.push(text.to_owned()),
+            [old] => text.clone_into(old),
+            _ => {
+                return Err(SettingError(format!(
+                    "--{}: several checks have this address; add #name= to say which one to replace",
+                    self.key()
+                )));
+            }
         }
         Ok(())
     }
@@ -243,6 +251,13 @@ mod tests {
         assert_eq!(entries, ["https://chat/a#name=team", "https://chat/b#name=oncall"]);
         assert_eq!(List::Receivers.find(&entries, "oncall"), Ok(Some(1)));
         assert_eq!(List::Receivers.find(&entries[..1], "https://chat"), Ok(Some(0)));
+    }
+
+    #[test]
+    fn of_two_spellings_of_a_receiver_the_given_one_is_replaced() {
+        let mut entries = vec!["http://am:9093".to_owned(), "http://am:9093/#name=am".to_owned()];
+        List::Receivers.add(&mut entries, "http://am:9093/#name=am&wait=1m").unwrap();
+        assert_eq!(entries, ["http://am:9093", "http://am:9093/#name=am&wait=1m"]);
     }
 
     #[test]

@@ -4,7 +4,9 @@
 //! or goes away, the next one must not inherit the secret.
 
 use canary_config::flags::{Flag, Key};
+use canary_config::identity::Identity as _;
 use canary_config::sources::{Given, Origin, SettingError, Sources};
+use canary_delivery::alerts::AlertReceiver;
 use canary_net::Definition;
 
 /// Each setting with URLs, and the setting with the secret of its first one.
@@ -32,7 +34,8 @@ pub(super) fn follow(
         };
         let owner = before.get(url_key).and_then(|given| given.counted(flag).first());
         let (Some(owner), Some(path)) = (owner, secret.values.last()) else { continue };
-        let position = urls.counted(flag).iter().position(|url| can_keep_secret(url, owner));
+        let position =
+            urls.counted(flag).iter().position(|url| can_keep_secret(url_key, url, owner));
         let remedy = match position {
             Some(0) => continue,
             None if written.get(secret_key) == Some(secret) => {
@@ -59,9 +62,13 @@ pub(super) fn follow(
 }
 
 /// Whether a URL is that of the `owner`, and has no secret of its own.
-fn can_keep_secret(url: &str, owner: &str) -> bool {
+fn can_keep_secret(key: Key, url: &str, owner: &str) -> bool {
     let [url, owner] = [url, owner].map(Definition::parse);
-    url.address() == owner.address() && url.options().last("token-file").is_none()
+    let is_respelled = match [&url, &owner].map(AlertReceiver::new) {
+        [Ok(url), Ok(owner)] => key == Key::AlertUrl && url.is_variant_of(&owner),
+        _ => false,
+    };
+    (url.address() == owner.address() || is_respelled) && url.options().last("token-file").is_none()
 }
 
 /// The flag that removes a setting.
@@ -105,6 +112,20 @@ mod tests {
         {
             assert_eq!(change(urls, &host()).unwrap(), [urls]);
         }
+    }
+
+    #[test]
+    fn a_secret_follows_another_spelling_of_its_url_but_never_to_plain_text() {
+        let owner = "https://alerts:9093";
+        for (url, keeps_it) in [
+            ("https://alerts:9093/#name=main", true),
+            ("https://alerts:9093/api/v2/alerts", true),
+            ("http://alerts:9093", false),
+            ("https://alerts:9093/other", false),
+        ] {
+            assert_eq!(can_keep_secret(Key::AlertUrl, url, owner), keeps_it, "{url}");
+        }
+        assert!(!can_keep_secret(Key::OtlpUrl, "https://alerts:9093/api/v2/alerts", owner));
     }
 
     #[test]
