@@ -41,7 +41,7 @@ const CHOICES: [(&str, &str); 7] = [
     ("judge", "up"),
     ("hide", "path content"),
     ("method", "GET HEAD POST PUT PATCH DELETE OPTIONS"),
-    ("starttls", "smtp imap ldap postgres"),
+    ("starttls", "smtp imap ldap postgres postgresql"),
     ("type", "A AAAA CAA CNAME MX NS PTR SOA SRV TXT"),
 ];
 
@@ -128,6 +128,7 @@ mod tests {
         for (subject, line, count, expected) in [
             (Check, "HTTPS://shop/#json.db.up=true&method=post&name=x", 6000, None),
             (Check, "host#from=owl", 1, None),
+            (Check, "tls:db:5432#starttls=postgresql", 1, None),
             (Check, "tcp:db:1", 6001, Some("more than 6000 checks")),
             (Check, "udp:db:1", 1, Some("the check x")),
             (Check, "tcp:db:1#timeout=1s", 1, Some("the option timeout of the check x")),
