@@ -186,14 +186,15 @@ pub fn token(url: &Origin) -> Result<Option<Token>, String> {
     token.transpose().map_err(|error| format!("{url}: cannot use the token-file: {error}"))
 }
 
-/// Verifies that a URL only has `known` options, and returns warnings. A fragment without a value,
-/// such as `#/login`, is no option.
+/// Verifies that a URL only has `known` options, and returns warnings. A fragment from a browser,
+/// such as `#top` or `#/login?next=1`, is no option.
 ///
 /// # Errors
 ///
 /// If it has another one.
 pub fn review(url: &Origin, known: &[OptionSpec]) -> Result<Vec<String>, String> {
-    let mut options = url.options().iter().filter(|(_, value)| !value.is_empty());
+    let mut options =
+        url.options().iter().filter(|(name, value)| !value.is_empty() && !name.starts_with('/'));
     if let Some((name, _)) =
         options.find(|(name, _)| !known.iter().any(|spec| spec.is_called(name)))
     {
@@ -217,6 +218,16 @@ pub fn exposed_token(url: &Origin) -> Option<String> {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
+
+    #[test]
+    fn a_fragment_from_a_browser_is_no_option() {
+        for (fragment, is_valid) in
+            [("top", true), ("token-file=a#/login?next=1", true), ("token-file=a#next=1", false)]
+        {
+            let url = format!("https://localhost/#{fragment}").parse().unwrap();
+            assert_eq!(review(&url, &[TOKEN_FILE]).is_ok(), is_valid, "{fragment}");
+        }
+    }
 
     #[test]
     fn the_variables_choose_the_proxy() {
