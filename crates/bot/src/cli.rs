@@ -7,8 +7,7 @@ mod reference;
 mod times;
 mod usage;
 
-use std::io;
-use std::io::Write as _;
+use std::io::{self, Write as _};
 use std::process::ExitCode;
 
 use canary_config::flags;

@@ -1,8 +1,7 @@
 //! Creates credentials for a mesh: a certificate authority with certificates for development,
 //! tokens, and the administrator's key.
 
-use std::io;
-use std::io::Write as _;
+use std::io::{self, Write as _};
 use std::net::IpAddr;
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};

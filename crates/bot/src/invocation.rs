@@ -1,8 +1,6 @@
-//! Helpers for a running command: its arguments, the bot to ask, the output and the exit
-//! codes.
+//! What every command needs: its place in a table, the bot to ask, the output and the exit codes.
 
-use std::io;
-use std::io::Write as _;
+use std::io::{self, Write as _};
 use std::pin::Pin;
 use std::process::ExitCode;
 

@@ -10,8 +10,7 @@ use canary_net::files::{self, copy_name};
 
 use crate::flags::{FLAGS, Key};
 use crate::local::Local;
-use crate::named_files;
-use crate::named_files::NamedFiles;
+use crate::named_files::{self, NamedFiles};
 use crate::settings::Settings;
 use crate::sources::file::Tables;
 use crate::sources::{Origin, SettingError, Sources, variables_beside, written_beside};

@@ -1,8 +1,7 @@
 //! Reports the parser's help and usage errors.
 
 use std::ffi::OsString;
-use std::io;
-use std::io::Write as _;
+use std::io::{self, Write as _};
 use std::process::ExitCode;
 
 use canary_daemon::log;

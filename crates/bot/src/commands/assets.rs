@@ -1,8 +1,7 @@
-//! Files that are embedded in the program for other tools: dashboards, alerts, a systemd unit, and
-//! descriptions of the interfaces.
+//! `canary-bot assets`: files that are embedded in the program for other tools, such as dashboards,
+//! alerting rules and a systemd unit.
 
-use std::io;
-use std::io::Write as _;
+use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 

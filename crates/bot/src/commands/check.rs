@@ -1,7 +1,6 @@
 //! `canary-bot check`: whether one bot is alive.
 
-use std::io;
-use std::io::Write as _;
+use std::io::{self, Write as _};
 use std::process::ExitCode;
 use std::time::Duration;
 

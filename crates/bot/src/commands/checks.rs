@@ -5,8 +5,7 @@ use std::process::ExitCode;
 use canary_client::local_bot::Access;
 use canary_client::{AskError, Client, Reply};
 use canary_core::limits::{CHECK_INTERVAL, CHECK_LOSS_WINDOW};
-use canary_insight::format;
-use canary_insight::format::no_ping_reply;
+use canary_insight::format::{self, no_ping_reply};
 use canary_queries::json::{Check, CheckOnNode, Checks};
 use clap::{ArgMatches, Command};
 

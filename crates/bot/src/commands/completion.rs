@@ -1,7 +1,6 @@
 //! `canary-bot completion`: scripts for shells.
 
-use std::io;
-use std::io::Write as _;
+use std::io::{self, Write as _};
 use std::process::ExitCode;
 
 use canary_config::flags::Key;

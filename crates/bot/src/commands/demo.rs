@@ -1,4 +1,4 @@
-//! Runs a whole mesh in one process on loopback. New users usually run this first.
+//! `canary-bot demo`: runs a whole mesh in one process on loopback. New users usually run this first.
 
 mod bots;
 mod fault;

@@ -14,8 +14,7 @@ mod traffic;
 mod ways_back;
 
 use std::collections::BTreeSet;
-use std::io;
-use std::io::{ErrorKind, Write};
+use std::io::{self, ErrorKind, Write};
 use std::net::{SocketAddr, TcpListener};
 use std::process::ExitCode;
 use std::sync::Arc;

@@ -1,7 +1,6 @@
 //! `canary-bot export`: one incident as an HTML file.
 
-use std::io;
-use std::io::Write as _;
+use std::io::{self, Write as _};
 use std::process::ExitCode;
 
 use canary_client::local_bot::Access;

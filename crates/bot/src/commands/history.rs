@@ -1,8 +1,7 @@
 //! `canary-bot history`: whether the network was the cause of a problem, and the measurements that
 //! show it.
 
-use std::io;
-use std::io::Write;
+use std::io::{self, Write};
 use std::process::ExitCode;
 use std::time::Duration;
 

@@ -1,8 +1,7 @@
 //! `canary-bot init`: sets up the first host of a mesh.
 
 use std::fmt::Write as _;
-use std::io;
-use std::io::{IsTerminal as _, Write as _};
+use std::io::{self, IsTerminal as _, Write as _};
 use std::process::ExitCode;
 
 use canary_config::flags::{Flag, Key, ValueKind};

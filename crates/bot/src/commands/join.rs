@@ -1,7 +1,6 @@
 //! `canary-bot join`: sets up a host, and joins a mesh.
 
-use std::io;
-use std::io::{IsTerminal as _, Write as _};
+use std::io::{self, IsTerminal as _, Write as _};
 use std::process::ExitCode;
 
 use canary_config::flags::Key;

@@ -1,7 +1,6 @@
 //! `canary-bot mark`: records a change on every node.
 
-use std::io;
-use std::io::Write as _;
+use std::io::{self, Write as _};
 use std::process::ExitCode;
 
 use canary_client::local_bot::Access;

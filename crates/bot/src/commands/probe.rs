@@ -4,8 +4,7 @@ mod check;
 mod ping;
 mod trial;
 
-use std::io;
-use std::io::Write as _;
+use std::io::{self, Write as _};
 use std::net::{IpAddr, SocketAddr};
 use std::process::ExitCode;
 use std::time::Duration;

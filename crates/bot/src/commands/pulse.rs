@@ -1,4 +1,4 @@
-//! The command `pulse`.
+//! `canary-bot pulse`: the long-lived connections, and their brief interruptions.
 
 use std::io::Write as _;
 use std::process::ExitCode;

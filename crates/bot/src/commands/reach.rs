@@ -1,4 +1,4 @@
-//! The command `reach`.
+//! `canary-bot reach`: shows the reachability rules, and suggests some.
 
 mod answers;
 

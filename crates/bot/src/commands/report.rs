@@ -1,7 +1,6 @@
 //! `canary-bot report`: how good the network was in a period.
 
-use std::io;
-use std::io::{IsTerminal as _, Write};
+use std::io::{self, IsTerminal as _, Write};
 use std::process::ExitCode;
 
 use canary_client::local_bot::Access;

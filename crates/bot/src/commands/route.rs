@@ -1,7 +1,6 @@
 //! `canary-bot route`: where packets end between two nodes.
 
-use std::io;
-use std::io::Write;
+use std::io::{self, Write};
 use std::process::ExitCode;
 
 use canary_client::local_bot::Access;

@@ -1,4 +1,4 @@
-//! The command `silence`.
+//! `canary-bot silence`: sets, lists and ends silences.
 
 use std::io::Write as _;
 use std::process::ExitCode;

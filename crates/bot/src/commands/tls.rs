@@ -1,7 +1,6 @@
 //! `canary-bot tls`: creates certificates, and prints the API's CA.
 
-use std::io;
-use std::io::Write as _;
+use std::io::{self, Write as _};
 use std::process::ExitCode;
 
 use canary_client::local_bot;

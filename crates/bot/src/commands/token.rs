@@ -1,7 +1,6 @@
 //! `canary-bot token`: makes a token, and replaces one on this host.
 
-use std::io;
-use std::io::Write as _;
+use std::io::{self, Write as _};
 use std::process::ExitCode;
 
 use clap::{Arg, ArgMatches, Command};

@@ -2,8 +2,7 @@
 
 mod screen;
 
-use std::io;
-use std::io::Write as _;
+use std::io::{self, Write as _};
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -14,8 +13,7 @@ use canary_daemon::log;
 use canary_net::url::query;
 use canary_queries::json::Incidents;
 use clap::{ArgMatches, Command};
-use ratatui::crossterm::event;
-use ratatui::crossterm::event::Event;
+use ratatui::crossterm::event::{self, Event};
 use screen::{KeyAction, Loaded, Screen};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;

@@ -1,8 +1,7 @@
 //! The data of a bot as a table for people, as lines for scripts, or as JSON.
 
 use std::collections::BTreeSet;
-use std::io;
-use std::io::Write;
+use std::io::{self, Write};
 
 use comfy_table::{CellAlignment, ColumnConstraint, ContentArrangement, Table, presets};
 use serde_json::{Value, json};

@@ -1,8 +1,7 @@
-//! `canary-bot status`: the verdict first, then the counts, then the incidents.
+//! The health of a mesh as text or JSON: the verdict first, then the counts, then the incidents.
 
 use std::collections::BTreeSet;
-use std::io;
-use std::io::Write;
+use std::io::{self, Write};
 use std::time::Duration;
 
 use canary_client::{AskError, Client, Reply};

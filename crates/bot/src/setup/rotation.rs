@@ -5,8 +5,7 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use canary_client::local_bot;
-use canary_client::local_bot::{Access, TOKEN};
+use canary_client::local_bot::{self, Access, TOKEN};
 use canary_config::Settings;
 use canary_config::sources::SettingError;
 use canary_config::text::{trimmed, unquoted};

@@ -1,11 +1,9 @@
 //! Reads an invitation or a token from a terminal, a pipe or a file.
 
-use std::io;
-use std::io::{IsTerminal as _, Read, Write as _};
+use std::io::{self, IsTerminal as _, Read, Write as _};
 
 use canary_daemon::log;
-use canary_net::files;
-use canary_net::files::NotText;
+use canary_net::files::{self, NotText};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::termios::{LocalModes, OptionalActions, SpecialCodeIndex, tcgetattr, tcsetattr};
 

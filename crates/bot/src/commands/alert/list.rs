@@ -1,7 +1,6 @@
-//! The command `alert list`.
+//! `canary-bot alert list`: each receiver's open alerts and recent notifications.
 
-use std::io;
-use std::io::Write;
+use std::io::{self, Write};
 use std::process::ExitCode;
 
 use canary_client::Reply;

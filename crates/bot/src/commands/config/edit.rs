@@ -10,10 +10,9 @@ use clap::{ArgGroup, ArgMatches, Command};
 
 use crate::error::RunError;
 use crate::invocation::{drive, print};
-use crate::setup;
-use crate::setup::SetupError;
 use crate::setup::command_line::{report, require_root, settings};
 use crate::setup::entries::{Edit, List};
+use crate::setup::{self, SetupError};
 
 pub(super) fn add_command() -> Command {
     let about = "Add a service check, receiver or reachability rule on this host";
@@ -42,12 +41,12 @@ fn command(name: &'static str, about: &'static str, example: &str) -> Command {
         )
         .after_help(format!(
             "For hosts set up with init or join. Keeps your other entries, validates the new \
-                 settings, and restarts the service if they changed. If that fails, it rolls \
-                 back its changes. To change all hosts at once, use config apply instead.\n\n\
-                 Example:\n  \
-                 sudo canary-bot config {name} {example}\n\n\
-                 Exit codes: 0 the settings were applied, 1 they weren't, 2 usage or \
-                 configuration error."
+             settings, and restarts the service if they changed. If that fails, it rolls \
+             back its changes. To change all hosts at once, use config apply instead.\n\n\
+             Example:\n  \
+             sudo canary-bot config {name} {example}\n\n\
+             Exit codes: 0 the settings were applied, 1 they weren't, 2 usage or \
+             configuration error."
         ))
 }
 

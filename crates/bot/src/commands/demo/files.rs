@@ -1,7 +1,6 @@
 //! The demo's temporary directory, with a mesh file that visitors can edit and apply.
 
-use std::fs;
-use std::fs::DirBuilder;
+use std::fs::{self, DirBuilder};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::PathBuf;
 

@@ -1,7 +1,6 @@
 //! Reports which parts of its Kubernetes cluster a bot cannot see.
 
-use std::io;
-use std::io::Write;
+use std::io::{self, Write};
 
 use canary_daemon::cluster::{BlindSpot, blind_spots};
 

@@ -1,8 +1,7 @@
 //! Checks the additional networks of this host, and suggests those that several hosts share.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
-use std::io::Write;
+use std::io::{self, Write};
 use std::net::IpAddr;
 
 use canary_client::Client;

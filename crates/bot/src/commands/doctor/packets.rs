@@ -1,7 +1,6 @@
 //! Checks whether packets as large as this host sends arrive at its targets.
 
-use std::io;
-use std::io::Write;
+use std::io::{self, Write};
 use std::sync::Arc;
 
 use canary_core::Target;

@@ -1,7 +1,6 @@
 //! Checks that the kernel lets the bot send ping.
 
-use std::io;
-use std::io::Write;
+use std::io::{self, Write};
 use std::ops::RangeInclusive;
 use std::path::Path;
 

@@ -1,7 +1,6 @@
 //! Says whether the running bot has a pulse, and which idle timeouts the mesh has found.
 
-use std::io;
-use std::io::Write;
+use std::io::{self, Write};
 
 use canary_queries::json::Pulse;
 

@@ -1,7 +1,6 @@
 //! Checks whether this host can trace routes, and whether routers answer.
 
-use std::io;
-use std::io::Write;
+use std::io::{self, Write};
 use std::time::Duration;
 
 use canary_config::Settings;

@@ -1,7 +1,6 @@
 //! Limits the checks to the required pairs, and reports the problems of the rules.
 
-use std::io;
-use std::io::Write;
+use std::io::{self, Write};
 
 use canary_client::local_bot;
 use canary_config::Settings;

@@ -1,7 +1,6 @@
 //! Reports whether the mesh can send alerts, and whether the running bot has the present settings.
 
-use std::io;
-use std::io::Write;
+use std::io::{self, Write};
 
 use canary_client::Client;
 use canary_config::changes::UNREADABLE_REMEDY;

@@ -1,7 +1,6 @@
 //! Says how much traffic the running bot causes.
 
-use std::io;
-use std::io::Write;
+use std::io::{self, Write};
 
 use canary_queries::json::Traffic;
 

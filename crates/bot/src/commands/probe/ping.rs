@@ -1,7 +1,6 @@
 //! `canary-bot probe`: measures targets as a bot does, without joining a mesh.
 
-use std::io;
-use std::io::Write;
+use std::io::{self, Write};
 use std::time::Duration;
 
 use canary_core::{Failure, FailureDetail, Target, Timing};

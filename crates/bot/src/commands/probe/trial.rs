@@ -1,7 +1,6 @@
 //! `canary-bot probe CHECK`: prints the result of a check that has run once.
 
-use std::io;
-use std::io::Write;
+use std::io::{self, Write};
 
 use canary_core::check_path::Phase;
 use canary_core::{CheckKind, Failure};

@@ -1,8 +1,7 @@
 //! `canary-bot reach`: the rules in force, the rule that decides a pair, and rules that fit the
 //! network.
 
-use std::io;
-use std::io::Write;
+use std::io::{self, Write};
 
 use canary_client::{AskError, Client, Reply};
 use canary_core::reach::Rule;

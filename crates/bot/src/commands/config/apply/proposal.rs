@@ -12,9 +12,8 @@ use canary_core::MeshName;
 use canary_insight::format::{count, list_up_to};
 use canary_insight::rollout::{Lag, is_last_release};
 use canary_mesh_file::{AdminKey, Document, Header, Revision};
-use canary_queries::json;
 use canary_queries::json::{
-    EntryChange, MeshFile, NewRevision, NodeBehind, RevisionChanges, Rollout,
+    self, EntryChange, MeshFile, NewRevision, NodeBehind, RevisionChanges, Rollout,
 };
 use serde_json::{Value, json};
 
