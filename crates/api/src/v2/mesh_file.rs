@@ -100,7 +100,7 @@ pub(super) async fn rollout(State(api): State<Arc<Api>>) -> Json<Rollout> {
     Json(Rollout {
         revision,
         is_current: snapshot.settled && !rollout::newest(&snapshot).is_some_and(is_newer),
-        live_nodes: snapshot.present().count() + 1,
+        live_nodes: snapshot.present().filter(|member| member.takes_part).count() + 1,
         behind,
     })
 }

@@ -110,8 +110,13 @@ fn a_go_bot_does_not_keep_a_file_from_the_other_bots() {
     let go_bot = OldBot::start_on("go", plan.address, &[plan.target()]);
     eventually!(SOON, || mesh.bots[0].measured_pairs().iter().any(|(source, _)| source == "go"));
 
-    let output = mesh.applying(0, &check("db", CLOSED)).output().unwrap();
-    assert!(stdout(&output).contains("go: the bot needs an upgrade"), "{output:?}");
+    let output = mesh.apply(&check("db", CLOSED), &[]);
+    assert_contains(
+        &output,
+        &["on all 2 nodes.\nNot on go: old (Go) bots don't use the mesh file."],
+    );
+    let (_, status) = mesh.bots[0].ask(&["status"]);
+    assert!(!status.contains("revision"), "{status}");
     for bot in &mesh.bots {
         eventually!(SOON, || in_force(bot)["revision"]["number"] == 1);
     }

@@ -98,7 +98,7 @@ impl Lag {
     pub fn describe(self) -> &'static str {
         match self {
             Self::Down => "the bot is down, and will catch up when it's back",
-            Self::OlderRelease => "the bot needs an upgrade",
+            Self::OlderRelease => "old (Go) bots don't use the mesh file",
             Self::NoKey => "admin-public-key isn't set",
             Self::OtherKey => "admin-public-key is a different key from the one that signed it",
             Self::NoTls => "the mesh port needs TLS and credentials to carry secrets",

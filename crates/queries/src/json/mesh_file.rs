@@ -85,7 +85,7 @@ pub struct Rollout {
     pub revision: Option<Revision>,
     /// Whether it knows the whole mesh, and no node in it has a newer revision.
     pub is_current: bool,
-    /// The number of live nodes, including the answering bot.
+    /// The number of live nodes, including the answering bot but not old (Go) bots.
     pub live_nodes: usize,
     /// The expected nodes that don't run all of it.
     pub behind: Vec<NodeBehind>,

@@ -218,8 +218,10 @@ async fn wait(server: &Client, id: &str, timeout: Option<Duration>) -> Result<Ro
     }
 }
 
+/// The nodes that should run the revision by now. An old (Go) bot never will.
 fn live_behind(rollout: &Rollout) -> usize {
-    rollout.behind.iter().filter(|node| node.reason != Lag::Down.as_str()).count()
+    let excused = [Lag::Down, Lag::OlderRelease].map(Lag::as_str);
+    rollout.behind.iter().filter(|node| !excused.contains(&&*node.reason)).count()
 }
 
 /// How far a revision has got.
@@ -237,7 +239,8 @@ impl Outcome {
 
     pub(crate) fn text(&self) -> String {
         let Self { number, is_new, rollout } = self;
-        let noun = if rollout.behind.len() > live_behind(rollout) { "live node" } else { "node" };
+        let is_any_down = rollout.behind.iter().any(|node| node.reason == Lag::Down.as_str());
+        let noun = if is_any_down { "live node" } else { "node" };
         let nodes = match (live_behind(rollout), rollout.live_nodes) {
             (0, 1) => format!("the only {noun}"),
             (0, all) => format!("all {}", count(all, noun)),
