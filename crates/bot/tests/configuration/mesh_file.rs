@@ -221,15 +221,15 @@ fn a_stored_or_relayed_revision_loads_without_the_entries_that_a_bot_cannot_run(
     assert_eq!(submit(&mesh.bots[0], &file), 422);
 
     mesh.bots[0].kill();
-    let stored = format!("{}/mesh-file.secret", mesh.bots[0].name());
-    mesh.directory.write(&stored, &STANDARD.encode(file));
+    let stored = mesh.directory.path(&format!("{}/mesh-file.secret", mesh.bots[0].name()));
+    std::fs::write(stored, STANDARD.encode(file)).unwrap();
     mesh.bots[0] = mesh.bots[0].plan.start();
     let warning = "skipping the check later in the mesh file";
     for (index, bot) in mesh.bots.iter().enumerate() {
         eventually!(SOON, || in_force(bot)["revision"]["number"] == 7);
         mesh.await_output(index, &["checks"], "known");
         assert_contains(&in_force(bot)["problems"].to_string(), &[warning]);
-        eventually!(SOON, || bot.logged().contains(warning));
+        bot.wait_for_log(SOON, warning);
     }
     mesh.await_output(1, &["status"], "can't run all of the configured checks");
 }

@@ -20,7 +20,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use canary_core::pulse;
-use canary_history::{Minute, Record, Selection, Summary, Wanted};
+use canary_history::{Minute, Record, Selection, Stats, Summary, Wanted};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::runtime::Runtime;
@@ -549,7 +549,7 @@ fn the_summary_that_a_released_bot_answers_with_is_read() {
     let (target, series) = summary.series.first_key_value().unwrap();
     let answered: u64 = series.cells.iter().map(|cell| cell.counts.answered()).sum();
     assert_eq!((target.as_str(), answered), ("swan", 75), "{summary:#?}");
-    assert!(series.cells.iter().any(|cell| cell.has_spread()), "{summary:#?}");
+    assert!(series.cells.iter().any(Stats::has_spread), "{summary:#?}");
 }
 
 #[test]
