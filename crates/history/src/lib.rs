@@ -69,7 +69,10 @@ pub use segment::{
 pub use spans::{Spans, Times};
 pub use spread::Spread;
 pub use stays::{NodeList, stays};
-pub use store::{Extent, Files, Memory, ReadError, RecentFiles, Size, Store, Unread};
+pub use store::{
+    DAYS_RESTORED, Extent, Files, HOURS_RESTORED, Memory, ReadError, RecentFiles, Size, Store,
+    Unread,
+};
 pub use summary::{CELLS_MAX, Counts, Selection, Series, Stats, Summary, Tally, Timeline};
 pub use totals::Totals;
 pub use worst_pair::Trouble;

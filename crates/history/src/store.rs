@@ -8,6 +8,7 @@
 mod day_file;
 mod days;
 mod files;
+mod missing;
 mod retention;
 mod sampling;
 mod summaries;
@@ -22,6 +23,7 @@ use canary_core::{Wall, stable_hash};
 
 use self::days::Days;
 pub use self::files::{Files, Memory, RecentFiles};
+pub use self::missing::{DAYS_RESTORED, HOURS_RESTORED};
 pub use self::retention::Extent;
 use self::summarising::Job;
 use crate::gather::moved;

@@ -311,6 +311,53 @@ fn a_full_store_whose_clock_is_behind_keeps_the_minutes_that_it_has_not_summaris
 }
 
 #[test]
+fn a_full_store_summarises_its_minutes_before_it_drops_them_whatever_its_clock_says() {
+    let mesh = Mesh::draw(3, 3, 3 * DAY);
+    let all = BEGIN..mesh.end();
+    let of_minutes = mesh.figures(&all, |selection| mesh.of_minutes(selection));
+    for days in [-365, 1, 365] {
+        let disk = Disk::default();
+        let mut store = Store::new(0).with_disk(Box::new(disk.clone()), 1 << 30);
+        for (records, later) in mesh.minutes.iter().zip(1..) {
+            store.write(BEGIN.plus(later).start(), records);
+        }
+        let limit = store.size().disk * 9 / 10;
+        let mut store = Store::new(0).with_disk(Box::new(disk.clone()), limit);
+        for later in 0..200 {
+            let minute = BEGIN.plus(days * i64::from(DAY) + later * 3);
+            let row = Row { source: name(5), minute, samples: Vec::new() };
+            store.write(minute.start(), &[Record::Row(row)]);
+        }
+        assert!(store.size().disk <= limit, "{days}");
+        let store = summarised(&disk, mesh.end());
+        assert_eq!(mesh.figures(&all, |selection| stored(&store, selection)), of_minutes, "{days}");
+    }
+}
+
+#[test]
+fn days_whose_files_are_gone_are_found_and_a_summary_is_built_again_from_its_hours() {
+    let mesh = Mesh::draw(9, 2, 7 * DAY);
+    let day = |number: u32| BEGIN.plus((number * DAY).into());
+    let selection = Selection::all(name(1), vec![day(1).cell(DAY)]);
+    let mut disk = written(&mesh);
+    let whole = stored(&summarised(&disk, mesh.end()), &selection);
+    let now = mesh.end().start();
+    // The first file may have had late records, so the day before it has empty summaries.
+    let eve = BEGIN.plus(-i64::from(DAY)).start().unix_millis();
+    let surplus = [".canary-history", &format!("{eve}.canary-hours"), &format!("{eve}.canary-day")];
+    assert_eq!(without(disk.clone(), &surplus).find_missing(now), []);
+
+    let gone = [(0, "hours"), (1, "day"), (2, "events"), (4, "hours")];
+    for (number, kind) in gone.into_iter().chain([(5, "hours"), (5, "day"), (5, "events")]) {
+        disk.remove(&format!("{:014}.canary-{kind}", day(number).start().unix_millis())).unwrap();
+    }
+    let mut store = without(disk, &[]);
+    // The oldest hours may have gone to make room.
+    assert_eq!(store.find_missing(now), [day(1)..day(3), day(4)..day(6)]);
+    assert_eq!(stored(&store, &selection), whole);
+}
+
+#[test]
 fn a_large_mesh_keeps_its_services_and_some_paths_to_every_zone_rather_than_losing_days() {
     let service: NodeName = "check:tcp:db.example:5432".parse().unwrap();
     let (disk, limit, days) = (Disk::default(), 800_000, 30);

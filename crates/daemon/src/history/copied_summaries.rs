@@ -14,8 +14,8 @@ use std::time::Duration;
 use canary_core::check_path::is_of_service;
 use canary_core::{MemberView, NodeName, Snapshot, Wall};
 use canary_history::{
-    Candidate, Cell, DAY, HOUR, Minute, Record, Selection, Summary, Wanted, candidates, cell,
-    divided, is_keeper, moved_cell,
+    Candidate, Cell, DAY, DAYS_RESTORED, HOUR, HOURS_RESTORED, Minute, Record, Selection, Summary,
+    Wanted, candidates, cell, divided, is_keeper, moved_cell,
 };
 use canary_node::RecallError;
 use canary_queries::stored::events::lost_events;
@@ -27,9 +27,6 @@ use super::{Archive, can_ask, must_wait};
 const LOOK_INTERVAL: Duration = Duration::from_secs(120);
 /// The hour of a node that didn't respond is requested again for so many minutes.
 const RETRIED_FOR: u32 = DAY;
-/// Lost days are restored with their hours up to the first age, and at all up to the second.
-const HOURS_RESTORED: u32 = 35 * DAY;
-const DAYS_RESTORED: u32 = 400 * DAY;
 /// More days at once would need fewer requests, but too much memory.
 const DAYS_AT_ONCE: usize = 8;
 

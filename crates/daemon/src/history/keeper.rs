@@ -245,15 +245,17 @@ impl Keeper {
         self.explained.resume(canary_queries::stored::events::open_at_end(&records, now));
     }
 
-    /// Notes the times before and after the stored records.
+    /// Notes the times before and after the stored records, and the days whose files are gone.
     fn find_lost(&mut self) {
         self.check_files();
+        let missing = self.store.find_missing(self.now());
         let (now, mut shared) = (self.now(), canary_net::lock(&self.shared));
         let held = self.store.span(now).map(RangeInclusive::into_inner);
         let (first, end) =
             held.map_or((now, now), |(first, last)| (first.start(), last.plus(1).start()));
         let earlier = Some(Wall::default()..first).filter(|_| !self.store.is_full());
         shared.lost.extend([end..now].into_iter().chain(earlier).filter(|lost| !lost.is_empty()));
+        shared.lost.extend(missing.iter().rev().map(|days| days.start.start()..days.end.start()));
         shared.is_open = true;
     }
 

@@ -228,7 +228,7 @@ impl Tier {
     }
 
     /// Keeps what is left of a file, and builds the rest again from hours and minutes.
-    fn repair(&mut self, kind: Kind, day: Minute) -> io::Result<()> {
+    pub(super) fn repair(&mut self, kind: Kind, day: Minute) -> io::Result<()> {
         self.summarise_again(&day.cell(DAY))?;
         if kind == Kind::Events {
             return self.remove_day_file(kind, day);

@@ -16,6 +16,8 @@ const DAY_FILES_MIN: usize = 398;
 const MINUTES_SHARE: u64 = 40;
 const HOURS_SHARE: u64 = 20;
 const DAYS_SHARE: u64 = 40;
+/// No file is later than this, whatever the clock says.
+const END_OF_TIME: Minute = Minute(u32::MAX / 2);
 
 /// How far back a store goes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -84,12 +86,15 @@ impl Tier {
                 continue;
             }
             match self.surplus(kept, now) {
-                Some(Surplus::Minutes(name)) if self.is_needed(&name, kept, now) => {
-                    self.summarise_next(now, kept)?;
-                }
                 Some(Surplus::Minutes(name)) => {
-                    self.remove(&name)?;
-                    lists_removed_files = true;
+                    // A file from the future may be right, and this clock behind.
+                    let until = if begun(&name) > Some(now) { END_OF_TIME } else { now };
+                    if self.is_needed(&name, kept, until) {
+                        self.summarise_next(until, kept)?;
+                    } else {
+                        self.remove(&name)?;
+                        lists_removed_files = true;
+                    }
                 }
                 Some(Surplus::Hours(day)) => self.remove_day_file(Kind::Hours, day)?,
                 Some(Surplus::Paths(day)) => self.sample_day(day)?,
@@ -101,9 +106,9 @@ impl Tier {
     }
 
     /// Whether a file, or a later one with minutes of the same hours, is still to be summarised.
-    fn is_needed(&self, name: &str, kept: &str, now: Minute) -> bool {
-        let near = begun(name).filter(|begun| *begun <= now).map(|at| at.plus(3 * i64::from(HOUR)));
-        self.due(now, kept).next().is_some_and(|due| begun(due) <= near)
+    fn is_needed(&self, name: &str, kept: &str, until: Minute) -> bool {
+        let near = begun(name).map(|at| at.plus(3 * i64::from(HOUR)));
+        self.due(until, kept).next().is_some_and(|due| begun(due) <= near)
     }
 
     fn remove_day(&mut self, day: Minute, now: Minute) -> io::Result<()> {
@@ -116,9 +121,7 @@ impl Tier {
     /// What to remove next. First come the files of a clock that ran ahead.
     fn surplus(&self, kept: &str, now: Minute) -> Option<Surplus> {
         let mut others = self.sizes.keys().filter(|name| *name != kept);
-        // It may also be this clock that's behind.
-        let can_go = |name: &&String| self.days.is_none() || self.is_summarised(name);
-        if let Some(ahead) = others.clone().filter(can_go).find(|name| begun(name) > Some(now)) {
+        if let Some(ahead) = others.clone().find(|name| begun(name) > Some(now)) {
             return Some(Surplus::Minutes(ahead.clone()));
         }
         let oldest = others.next();

@@ -76,6 +76,8 @@ impl Store {
             file.offer(source, hour_of_day(cell.start), summary, summary.rank());
         }
         for (day, file) in days {
+            // Without a file of events, a quiet day would count as incomplete.
+            tier.write_events(Vec::new(), Some(day))?;
             tier.write_day_file(Kind::Day, day, &file.pack())?;
         }
         hours.into_iter().try_for_each(|(day, file)| tier.write_hours(day, &file))
