@@ -55,6 +55,21 @@ fn has_mark(bot: &Bot, text: &str) -> bool {
 }
 
 #[test]
+fn after_all_bots_crash_each_gets_the_marks_that_only_their_own_bots_had_stored() {
+    let _turn = beside_others();
+    let (directory, mut plans) = (Directory::new(), plans(6));
+    for plan in &mut plans {
+        plan.more = vec!["--data-dir".to_owned(), directory.path(&plan.name)];
+    }
+    let mut bots = mesh_of(&plans);
+    bots.iter().for_each(|bot| mark(bot, bot.name()));
+    bots.iter_mut().for_each(Bot::kill);
+    let bots = mesh_of(&plans);
+    let has_all = |bot: &Bot| plans.iter().all(|plan| has_mark(bot, &plan.name));
+    eventually!(secs(40), || bots.iter().all(has_all));
+}
+
+#[test]
 fn a_bot_that_did_not_run_gets_the_marks_of_that_time() {
     let _turn = beside_others();
     let mut bots = mesh(3);

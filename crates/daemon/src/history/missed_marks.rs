@@ -19,10 +19,12 @@ use super::{Archive, can_ask, has_history, must_wait};
 const LOOK_INTERVAL: Duration = Duration::from_secs(10);
 /// How far back a bot asks after its start.
 const MISSED_MAX: Duration = Duration::from_secs(24 * 3600);
-/// How many members must answer. One of them may have missed the marks, too.
-const ANSWERS: usize = 2;
-/// How many members are asked at most.
+/// How many witnesses must answer. One of them may have missed the marks, too.
+const WITNESSES: usize = 2;
+/// How many members are asked at once. So many answers are enough in any case.
 const ASKED_MAX: usize = 8;
+/// For so long after its start, a bot may still be catching up with the time before it.
+const YOUNG_FOR: Duration = Duration::from_secs(600);
 /// A bot asks for so much more than it has missed. The clocks of bots differ.
 const MARGIN: Duration = Duration::from_secs(60);
 /// A mark that a member did not take is sent again so often, each time after a longer pause. That
@@ -50,6 +52,14 @@ fn missed_of_new(member: &MemberView, snapshot: &Snapshot) -> Duration {
         return snapshot.now.wall.since(started).min(MISSED_MAX);
     }
     MISSED_MAX
+}
+
+/// Whether a member is likely to have the marks of the others. If it went down with this bot, it
+/// may only have stored its own.
+fn is_witness(member: &MemberView, snapshot: &Snapshot) -> bool {
+    let [started, own_start] =
+        [&member.record, &snapshot.me].map(|node| Wall::from_unix_millis(node.incarnation.0));
+    own_start.since(started) > MARGIN || snapshot.now.wall.since(started) > YOUNG_FOR
 }
 
 /// The members that this bot saw.
@@ -102,8 +112,8 @@ impl Seen {
         self.0.values_mut().for_each(|contact| contact.missed = contact.missed.max(Some(time)));
     }
 
-    /// Notes that a member has no marks.
-    fn skip(&mut self, name: &NodeName) {
+    /// Notes that a member has no marks that this bot lacks.
+    fn settle(&mut self, name: &NodeName) {
         self.0.entry(name.clone()).and_modify(|contact| contact.missed = None);
     }
 
@@ -138,22 +148,22 @@ impl Archive {
             let now = snapshot.now.wall;
             let waited = std::mem::replace(&mut looked_at, Instant::now()).elapsed();
             let minutes = Minute::of(now.back(missed + waited + MARGIN))..=Minute::of(now);
-            let mut answers = 0;
+            let (mut answers, mut witnesses) = (0, 0);
             for member in returned.into_iter().take(ASKED_MAX) {
                 match self.fetch_marks(member, minutes.clone()).await {
-                    Ok(()) => answers += 1,
-                    Err(RecallError::None(name) | RecallError::Restricted(name)) => {
-                        seen.skip(&name);
+                    Ok(()) => {
+                        answers += 1;
+                        witnesses += usize::from(is_witness(member, &snapshot));
                     }
+                    Err(RecallError::None(_) | RecallError::Restricted(_)) => {}
                     // The next look asks it again.
-                    Err(RecallError::Unanswered(..)) => {}
+                    Err(RecallError::Unanswered(..)) => continue,
                 }
-                if answers == ANSWERS {
+                seen.settle(&member.record.name);
+                if witnesses == WITNESSES || answers == ASKED_MAX {
+                    seen.caught_up();
                     break;
                 }
-            }
-            if answers > 0 {
-                seen.caught_up();
             }
         }
     }
