@@ -25,7 +25,7 @@ use canary_client::local_bot::Access;
 use canary_client::{AskError, Client, local_bot};
 use canary_config::Settings;
 use canary_config::api_address::Api;
-use canary_config::flags::Flag;
+use canary_config::flags::{Flag, Key};
 use canary_config::sources::Given;
 use canary_config::tokens::{Purpose, TokenSource};
 use canary_core::{Failure, Target};
@@ -115,6 +115,9 @@ pub(crate) async fn run(
             log::say(format!("canary-bot: warning: {} {why}", host.host()));
         }
     }
+    let follows_invitation = invitation.is_some()
+        && !is_set_up()
+        && flags.iter().all(|(flag, _)| flag.key != Key::ApiTls);
     let Plan { mut settings, invitation, files, inputs, entries } =
         Plan::new(flags, invitation, service.is_some())?;
     let running = before.as_ref().map(|verdict| verdict.node.as_str());
@@ -124,6 +127,9 @@ pub(crate) async fn run(
     // A change must not cut a member off.
     let is_member = before.as_ref().is_some_and(|verdict| verdict.pairs.ok > 0);
     let has_peer = check_hosts(&settings, &guard, hosts, running, is_member).await? || is_member;
+    if follows_invitation && settings.api_ca_secret.is_none() {
+        check_plain_http(&guard, hosts).await?;
+    }
 
     let interruption = interruption()?;
     let mut changes = Changes::default();
@@ -387,6 +393,20 @@ async fn check_host(
         }
     };
     Err(Obstacle::lasting(why))
+}
+
+/// Checks that the mesh still uses plain HTTP. Otherwise this host would be the one place where its
+/// API token can be read.
+async fn check_plain_http(guard: &Guard, hosts: &[Target]) -> Result<(), SetupError> {
+    let prober = Prober::new(ANSWER_TIMEOUT, guard.clone());
+    for host in hosts {
+        match prober.has_api_ca_at(host).await {
+            Some(true) => return Err(SetupError::InvitationLacksCa(host.to_string())),
+            Some(false) => break,
+            None => {}
+        }
+    }
+    Ok(())
 }
 
 /// Checks that the service has the planned secret and TLS. Its variables may say otherwise.

@@ -226,6 +226,7 @@ impl Secrets {
             tokens,
             proxies: settings.proxies.clone().into(),
             reloads: Arc::clone(&secrets.reloads),
+            has_api_ca: settings.api_ca_secret.is_some(),
             ..Guard::default()
         };
         let tokens = secrets.add_tokens("API tokens", &settings.api_tokens)?;

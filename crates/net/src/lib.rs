@@ -99,6 +99,8 @@ pub struct Guard {
     pub failures: Arc<Failures>,
     /// Results of reloading changed files.
     pub reloads: Arc<Reloads>,
+    /// Whether the API has HTTPS from the mesh's own CA, so that a host needs that CA to join.
+    pub has_api_ca: bool,
     /// Makes callers end a literal with `..Default::default()`, so that fields can be added.
     #[doc(hidden)]
     pub _non_exhaustive: (),

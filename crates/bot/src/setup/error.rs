@@ -51,6 +51,11 @@ pub(crate) enum SetupError {
     )]
     OtherMesh(&'static str),
     #[error(
+        "the invitation is outdated: {0} has switched to HTTPS since, and this host would serve \
+         plain HTTP; run `sudo canary-bot init --print-invitation` there to get the current one"
+    )]
+    InvitationLacksCa(String),
+    #[error(
         "this host has no route to other hosts; configure its network, or set --listen-address"
     )]
     NoAddress,

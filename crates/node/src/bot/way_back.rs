@@ -61,6 +61,14 @@ impl Prober {
         tokio::time::timeout(JOIN_TIMEOUT, links.list_rules(target)).await.ok()?
     }
 
+    /// Asks the node at a target whether its API has HTTPS from the mesh's own CA. `None` if it
+    /// does not answer. A 0.6.0 bot always says no.
+    pub async fn has_api_ca_at(&self, target: &Target) -> Option<bool> {
+        let links = self.links_to(target)?;
+        let answer = tokio::time::timeout(JOIN_TIMEOUT, links.ask_rules(target)).await.ok()??;
+        Some(answer.has_api_ca)
+    }
+
     /// Links belong to a bot. This one never runs, and no request says anything about it.
     fn links_to(&self, target: &Target) -> Option<Links> {
         let (name, now) = (WAY_BACK_NAME.parse().ok()?, clock::now());

@@ -38,15 +38,19 @@ impl Links {
 
     /// The reachability rules of the bot at a target. `None` if it doesn't tell.
     pub(crate) async fn list_rules(&self, target: &Target) -> Option<Vec<Rule>> {
-        let (link, request) =
-            (self.member_link(target).await.ok()?, pb::ListRulesRequest::default());
-        let answer =
-            link.call(target, "/mesh.v2.MeshService/ListRules", framed(&request)).await.ok()?;
-        let answer = pb::ListRulesResponse::decode_from_slice(&answer).ok()?;
+        let answer = self.ask_rules(target).await?;
         let reach = answer.reach.iter().map(|text| Rule::parse(RuleKind::Reach, text).ok());
         reach
             .chain(answer.never.iter().map(|text| Rule::parse(RuleKind::Never, text).ok()))
             .collect()
+    }
+
+    pub(crate) async fn ask_rules(&self, target: &Target) -> Option<pb::ListRulesResponse> {
+        let (link, request) =
+            (self.member_link(target).await.ok()?, pb::ListRulesRequest::default());
+        let answer =
+            link.call(target, "/mesh.v2.MeshService/ListRules", framed(&request)).await.ok()?;
+        pb::ListRulesResponse::decode_from_slice(&answer).ok()
     }
 }
 
@@ -76,7 +80,8 @@ impl MeshService {
         }
         let (reach, never) =
             (snapshot.rules.texts(RuleKind::Reach), snapshot.rules.texts(RuleKind::Never));
-        Ok(pb::ListRulesResponse { reach, never }.encode_to_bytes())
+        Ok(pb::ListRulesResponse { reach, never, has_api_ca: self.guard.has_api_ca }
+            .encode_to_bytes())
     }
 
     /// A port that moves to shared TLS also accepts plain text, so the connection itself decides.

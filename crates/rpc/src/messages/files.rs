@@ -170,6 +170,7 @@
     "mesh.v2.JoinResponse.result",
     "mesh.v2.ListRulesRequest",
     "mesh.v2.ListRulesResponse",
+    "mesh.v2.ListRulesResponse.has_api_ca",
     "mesh.v2.ListRulesResponse.never",
     "mesh.v2.ListRulesResponse.reach",
     "mesh.v2.MarkRequest",

@@ -4717,12 +4717,17 @@ pub struct ListRulesResponse {
     pub reach: ::buffa::alloc::vec::Vec<::buffa::alloc::string::String>,
     /// Field 2: `never`
     pub never: ::buffa::alloc::vec::Vec<::buffa::alloc::string::String>,
+    /// Whether the API of the callee has HTTPS from the CA of the mesh. An invitation without that CA is outdated.
+    ///
+    /// Field 3: `has_api_ca`
+    pub has_api_ca: bool,
 }
 impl ::core::fmt::Debug for ListRulesResponse {
     fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
         f.debug_struct("ListRulesResponse")
             .field("reach", &self.reach)
             .field("never", &self.never)
+            .field("has_api_ca", &self.has_api_ca)
             .finish()
     }
 }
@@ -4759,6 +4764,9 @@ impl ::buffa::Message for ListRulesResponse {
         for v in &self.never {
             size += 1u64 + ::buffa::types::string_encoded_len(v) as u64;
         }
+        if self.has_api_ca {
+            size += 1u64 + ::buffa::types::BOOL_ENCODED_LEN as u64;
+        }
         ::buffa::saturate_size(size)
     }
     fn write_to(
@@ -4773,6 +4781,9 @@ impl ::buffa::Message for ListRulesResponse {
         }
         for v in &self.never {
             ::buffa::types::put_string_field(2u32, v, buf);
+        }
+        if self.has_api_ca {
+            ::buffa::types::put_bool_field(3u32, self.has_api_ca, buf);
         }
     }
     fn merge_field(
@@ -4808,6 +4819,13 @@ impl ::buffa::Message for ListRulesResponse {
                 )?;
                 self.never.push(__elem);
             }
+            3u32 => {
+                ::buffa::encoding::check_wire_type(
+                    tag,
+                    ::buffa::encoding::WireType::Varint,
+                )?;
+                self.has_api_ca = ::buffa::types::decode_bool(buf)?;
+            }
             _ => {
                 ::buffa::encoding::skip_field_depth(tag, buf, ctx.depth())?;
             }
@@ -4817,6 +4835,7 @@ impl ::buffa::Message for ListRulesResponse {
     fn clear(&mut self) {
         self.reach.clear();
         self.never.clear();
+        self.has_api_ca = false;
     }
 }
 #[derive(Clone, PartialEq, Default)]

@@ -47,6 +47,7 @@ verifies canary-1 "$NETWORK.3"
 on_all "canary-bot init --api-tls '' && rm /etc/canary-bot/api-ca*"
 ssh canary-1 canary-bot init | grep 'The dashboard is at http://'
 ssh canary-3 canary-bot nodes --server "$NETWORK.1:8080" --token-file token
+ssh canary-1 canary-bot init --print-invitation >outdated
 ssh canary-1 canary-bot init --api-tls on
 ssh canary-2 "echo 'api-tls = \"on\"' >>/etc/canary-bot/config.toml && canary-bot config check && systemctl restart canary-bot"
 ssh canary-1 cat /etc/canary-bot/api-ca.pem >ca.pem
@@ -58,4 +59,11 @@ ssh canary-1 "canary-bot nodes --server $NETWORK.3:8080 --token-file token 2>&1"
 ssh canary-2 'canary-bot token add mesh' <token
 ssh canary-2 cat /etc/canary-bot/api-ca-key | cmp - <(ssh canary-1 cat /etc/canary-bot/api-ca-key)
 check_mesh
+
+# An invitation from before the switch still suits its own hosts, but no new one.
+ssh canary-3 canary-bot join canary-1.example.net <outdated
+ssh canary-3 'systemctl stop canary-bot && cd /etc/canary-bot && rm mesh-token config.auto.toml'
+fails canary-3 'the invitation is outdated' 'canary-bot join canary-1.example.net' <outdated
+ssh canary-1 canary-bot init --print-invitation | ssh canary-3 canary-bot join canary-1.example.net
+verifies canary-1 "$NETWORK.3" >/dev/null
 echo "the API has HTTPS"
