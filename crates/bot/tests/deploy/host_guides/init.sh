@@ -54,8 +54,10 @@ fails canary-2 'the node is still alive' 'canary-bot forget canary-3'
 ssh canary-1 canary-bot silence zone=b --for 2h uplink
 ssh canary-2 canary-bot silence canary-3 --for 2h disk
 
-# A purge keeps only the tokens that the user made.
-purged() { ssh "$1" "sh '$SCRIPTS/postrm' purge && cd /etc/canary-bot && echo *"; }
-[ "$(purged canary-1)" = 'api-token config.toml mesh-token' ]
+# A purge keeps only the tokens that the user made, and the administrator's key.
+purged() { ssh "$1" "sh '$SCRIPTS/postrm' purge >&2 && cd /etc/canary-bot && echo *"; }
+ssh canary-1 'canary-bot config new-key /etc/canary-bot/admin-key'
+[ "$(purged canary-1 2>said)" = 'admin-key api-token config.toml mesh-token' ]
+grep 'keeping /etc/canary-bot/admin-key' said
 [ "$(purged canary-2)" = config.toml ]
 echo "all hosts are set up"
