@@ -123,9 +123,11 @@ impl Reader<'_> {
         let invalid = |why| format!("invalid {}: {why}", subject.name());
         let entry = self.resolver.entry(subject, value).map_err(invalid)?;
         let reviewed = self.parsed.add(subject, &entry);
-        let warnings = reviewed.map_err(|why| invalid(self.resolver.without_secrets(why)))?;
+        let mut warnings = reviewed.map_err(|why| invalid(self.resolver.without_secrets(why)))?;
         // This machine's proxy has nothing to do with the bots.
-        for warning in warnings.into_iter().filter(|warning| !warning.contains("_PROXY")) {
+        warnings.retain(|warning| !warning.contains("_PROXY"));
+        warnings.append(&mut self.resolver.warnings);
+        for warning in warnings {
             self.file.warnings.insert(self.resolver.without_secrets(warning));
         }
         Ok(entry)
@@ -136,6 +138,7 @@ impl Reader<'_> {
             return Err(format!("{} must be a list of strings", kind.as_str()));
         };
         let rule = Rule::parse(kind, &self.resolver.fill(text)?);
+        let rule = rule.map_err(|why| self.resolver.without_secrets(why.to_string()));
         rule.map(|rule| rule.to_string()).map_err(|why| format!("invalid rule: {why}"))
     }
 }

@@ -9,6 +9,11 @@ use crate::variables;
 
 /// Stands for a secret that was written out in the file.
 pub(crate) const HIDDEN: &str = "(hidden)";
+/// The fixed parts of the usual webhooks' paths. Any other text in such a path may be its secret.
+const PUBLIC_WORDS: [&str; 12] = [
+    "alerts", "api", "bot", "hook", "hooks", "ping", "push", "services", "v1", "v2", "webhook",
+    "webhooks",
+];
 
 /// A variable may be a secret, but everybody sees a check's URL, and what its content lacks. So a
 /// check gets the option `hide` for the parts that came from a variable.
@@ -38,41 +43,62 @@ pub(crate) fn hide_literal_secrets(subject: Subject, entry: &mut Entry) {
             HIDDEN.clone_into(&mut value.shown);
         }
     }
-    let has_secret_path = match subject {
-        Subject::Check => hides(entry, "path"),
-        Subject::Receiver => {
-            AlertReceiver::new(&subject::definition(entry)).is_ok_and(|receiver| {
+    entry.address.shown = address(subject, entry);
+}
+
+/// The address as people may see it. A revision that 0.6.0 signed may have more in its own form.
+pub(crate) fn address(subject: Subject, entry: &Entry) -> String {
+    let written = &entry.address.shown;
+    let Some((server, rest)) = split_url(written) else { return written.clone() };
+    let (path, query) = rest.split_once('?').unwrap_or((rest, ""));
+    let values = query.split('&').map(|pair| pair.split_once('=').map_or(pair, |(_, value)| value));
+    let mut words = variables::words_beside(path);
+    let may_be_secret = match variables::has_any(path) {
+        true => words.any(|word| !PUBLIC_WORDS.contains(&word)),
+        false => words.next().is_some(),
+    };
+    if may_be_secret && has_secret_path(subject, entry, path) {
+        format!("{server}/{HIDDEN}")
+    } else if values.flat_map(variables::words_beside).next().is_some() {
+        format!("{server}{path}?{HIDDEN}")
+    } else {
+        written.clone()
+    }
+}
+
+/// Whether the text that's written out in this path is a secret.
+fn has_secret_path(subject: Subject, entry: &Entry, path: &str) -> bool {
+    match subject {
+        // A check also gets `hide` for a variable in its path, which leaves the rest public.
+        Subject::Check => {
+            let mut marks = entry.options.get("hide").into_iter().flatten();
+            marks.any(|mark| mark.shown == "path")
+                || hides(entry, "path") && !variables::has_any(path)
+        }
+        Subject::Receiver => match AlertReceiver::new(&subject::definition(entry)) {
+            Ok(receiver) => {
                 let is_pagerduty = receiver.protocol() == AlertProtocol::PagerDuty
                     && receiver.url().path() == "/v2/enqueue";
                 receiver.url().has_secret_path() && !is_pagerduty
-            })
-        }
+            }
+            Err(_) => true,
+        },
         Subject::Watchdog => true,
         Subject::Maintenance => false,
-    };
-    let Some((server, rest)) = split_url(&entry.address.shown) else { return };
-    let (path, query) = rest.split_once('?').unwrap_or((rest, ""));
-    let is_marked =
-        entry.options.get("hide").is_some_and(|all| all.iter().any(|of| of.shown == "path"));
-    // In `/hooks/${KEY}`, the variable is the secret, unless the whole path is marked as one.
-    let has_literal_path =
-        variables::has_text_beside(path) && (is_marked || !variables::has_any(path));
-    let mut values =
-        query.split('&').map(|pair| pair.split_once('=').map_or(pair, |(_, value)| value));
-    entry.address.shown = if has_secret_path && has_literal_path {
-        format!("{server}/{HIDDEN}")
-    } else if values.any(variables::has_text_beside) {
-        format!("{server}{path}?{HIDDEN}")
-    } else {
-        return;
-    };
+    }
 }
 
 /// The scheme with the authority, and the rest. `None` if it's no URL.
 fn split_url(url: &str) -> Option<(&str, &str)> {
     let start = url.find("://").map_or(0, |at| at + 3);
     let end = url[start..].find(['/', '?']).map_or(url.len(), |at| start + at);
-    (start > 0 || url.starts_with("${")).then(|| url.split_at(end))
+    if start > 0 {
+        return Some(url.split_at(end));
+    }
+    // A variable with the start of a URL may end in the middle of its path.
+    let after = url.strip_prefix("${")?.split_once('}')?.1;
+    let is_in_path = after.starts_with(char::is_alphanumeric);
+    Some(url.split_at(if is_in_path { url.len() - after.len() } else { end }))
 }
 
 fn hides(entry: &Entry, part: &str) -> bool {

@@ -18,6 +18,10 @@ use crate::subject::{self, Subject};
 use crate::text::trimmed;
 use crate::variables::{self, Variables};
 
+/// The usual error would quote the option, which may be the rest of a secret.
+const HASH_IN_VARIABLE: &str = "one of its variables has a #, and what follows isn't a valid \
+    option; if the # is part of a secret, write it as %23";
+
 /// An entry as it's written.
 struct Written {
     address: String,
@@ -84,12 +88,14 @@ pub(crate) struct Resolver<'a> {
     directory: &'a Path,
     /// `None` for a bot's own file, which has no variables, and whose bot reads the files itself.
     variables: Option<Variables<'a>>,
+    /// About the entries that have been read.
+    pub(crate) warnings: Vec<String>,
 }
 
 impl<'a> Resolver<'a> {
     /// For the bot's own file at this path.
     pub(crate) fn of_local(path: &'a Path) -> Self {
-        Self { directory: path.parent().unwrap_or(path), variables: None }
+        Self { directory: path.parent().unwrap_or(path), variables: None, warnings: Vec::new() }
     }
 
     /// For the mesh file at this path.
@@ -104,6 +110,7 @@ impl<'a> Resolver<'a> {
             DeValue::String(line) => Written::of_line(line),
             _ => return Err("it must be a table or a string".to_owned()),
         };
+        self.variables.iter_mut().for_each(Variables::forget_used);
         self.resolve(subject, written).map_err(|why| self.without_secrets(why))
     }
 
@@ -119,7 +126,7 @@ impl<'a> Resolver<'a> {
         }
         // A variable may have a whole URL with its options.
         for (name, text) in filled.options {
-            let text = self.option(&name, text, &specs)?.into();
+            let text = self.option(&name, text, &specs).map_err(|_| HASH_IN_VARIABLE)?.into();
             entry.options.entry(name).or_default().push(Value { text, shown: String::new() });
         }
         if subject == Subject::Check {
@@ -131,7 +138,7 @@ impl<'a> Resolver<'a> {
     }
 
     /// The value that the bots get for an option.
-    fn option(&self, name: &str, text: String, specs: &[OptionSpec]) -> Result<String, String> {
+    fn option(&mut self, name: &str, text: String, specs: &[OptionSpec]) -> Result<String, String> {
         let Some(spec) = specs.iter().find(|spec| spec.is_called(name)) else {
             return Err(match Key::named(name) {
                 Some(key) => {
@@ -161,6 +168,12 @@ impl<'a> Resolver<'a> {
             };
             format!("cannot use the {name}: {why}; {hint}")
         })?;
+        if variables::is_expected_in(&String::from_utf8_lossy(&contents)) {
+            self.warnings.push(format!(
+                "the {name} {text} has a ${{VARIABLE}}, which is sent as it is; only variables in \
+                 the mesh file itself are filled in, so write the value into that file"
+            ));
+        }
         Ok(files::embed(&contents))
     }
 
@@ -176,7 +189,9 @@ impl<'a> Resolver<'a> {
     }
 
     pub(crate) fn without_secrets(&self, message: String) -> String {
-        self.variables.iter().fold(message, |message, variables| variables.hide_in(message))
+        let Some(variables) = &self.variables else { return message };
+        let specs = Subject::ALL.into_iter().flat_map(|subject| subject.options(""));
+        variables.hide_in(message, &Vec::from_iter(specs.map(|spec| spec.name)))
     }
 }
 

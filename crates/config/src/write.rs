@@ -6,6 +6,7 @@ use canary_mesh_file::{Document, Entry};
 use toml_writer::{ToTomlValue, TomlString, TomlStringBuilder};
 
 use crate::flags::{FLAGS, FlagValues};
+use crate::shown;
 use crate::sources::Sources;
 use crate::subject::Subject;
 
@@ -35,7 +36,7 @@ pub fn document(document: &Document) -> String {
         }
     }
     if let Some(watchdog) = &document.watchdog {
-        let mut url = watchdog.address.shown.clone();
+        let mut url = shown::address(Subject::Watchdog, watchdog);
         for (name, value) in shown_options(watchdog) {
             let _ = write!(url, "#{name}={}", value.concat());
         }
@@ -63,8 +64,9 @@ fn visible(toml: &str) -> String {
 }
 
 fn table(subject: Subject, entry: &Entry, text: &mut String) {
+    let address = shown::address(subject, entry);
     let mut keys = Vec::from_iter(shown_options(entry));
-    keys.insert(0, (subject.address_key(), vec![&entry.address.shown]));
+    keys.insert(0, (subject.address_key(), vec![&address]));
     keys.sort_by_key(|(name, _)| *name != "name");
     let _ = writeln!(text, "\n[[{}]]", subject.name());
     for (name, values) in keys {

@@ -14,6 +14,9 @@ fn variable(name: &str) -> Option<String> {
         "WATCHDOG_URL" => "https://watchdog.example.net/hush",
         "WORD" => "hush & #more=100%",
         "PLAIN" => "hush",
+        "HASHED" => "k7#hush",
+        "HASHED_OPTION" => "k7#every=Hush-1",
+        "LISTED" => "zone=a,Hush/1",
         "EMPTY" => " ",
         _ => return None,
     };
@@ -74,7 +77,8 @@ fn the_sample_and_its_secret_mean_the_same_however_they_were_saved() {
 #[test]
 fn what_people_see_has_no_secret_and_can_be_applied_again() {
     let with_secrets = "[[check]]\nname = 'x'\ntarget = '${SLACK_URL}'\ncontains = '${WORD}'";
-    for text in [SAMPLE, with_secrets] {
+    let with_path = "[[receiver]]\nurl = 'https://hooks.slack.com/services/${PLAIN}'";
+    for text in [SAMPLE, with_secrets, with_path] {
         let first = document(text).unwrap();
         let printed = write::document(&first);
         assert!(!format!("{printed}{first:?}").contains("hush"), "{printed}");
@@ -90,6 +94,10 @@ fn a_secret_beside_a_variable_or_in_an_alertmanager_path_is_not_shown() {
     for text in [
         "[[receiver]]\nurl = 'https://chat/hook/hush?thread=${PLAIN}'",
         "[[receiver]]\nurl = 'https://alerts/${PLAIN}/api/v2/alerts'",
+        "[[receiver]]\nurl = 'https://chat/${PLAIN}/hooks/hush'",
+        "[[receiver]]\nurl = 'https://chat/hooks/hush-${PLAIN}'",
+        "[[receiver]]\nurl = '${SLACK_URL}hush/${PLAIN}'",
+        "watchdog-url = 'https://watchdog/hush/${PLAIN}'",
         "[[check]]\ntarget = 'https://shop/?key=hush&x=${PLAIN}'",
         "[[check]]\nname = 'shop'\ntarget = 'https://shop/hush/${PLAIN}'\nhide = 'path'",
     ] {
@@ -97,6 +105,69 @@ fn a_secret_beside_a_variable_or_in_an_alertmanager_path_is_not_shown() {
         let public = format!("{}{document:?}", write::document(&document));
         assert!(!public.contains("hush"), "{public}");
     }
+}
+
+#[test]
+fn a_secret_that_the_last_release_left_beside_a_variable_is_not_shown() {
+    let mut stored = document("[[receiver]]\nurl = 'https://chat/${PLAIN}/hush'").unwrap();
+    stored.receivers[0].address.shown = "https://chat/${PLAIN}/hush".to_owned();
+    assert!(write::document(&stored).contains("https://chat/(hidden)"));
+}
+
+#[test]
+fn no_part_of_a_variable_is_quoted_wherever_it_is_a_mistake() {
+    let places = [
+        "[[check]]\ntarget = 'http://shop/?key=$'",
+        "[[check]]\ntarget = 'http://$/'",
+        "[[check]]\ntarget = 'tcp:$'",
+        "[[check]]\ntarget = 'dns:$'",
+        "[[check]]\ntarget = 'ping:a'\nevery = '$'",
+        "[[check]]\ntarget = 'ping:a'\nfrom = '$'",
+        "[[check]]\ntarget = 'http://a'\nmatches = '($'",
+        "[[check]]\ntarget = 'http://a'\nheader-file = '$'",
+        "[[receiver]]\nurl = 'https://chat/$'",
+        "[[receiver]]\nurl = 'https://chat/a'\nformat = '$'",
+        "[[receiver]]\nurl = 'https://chat/a'\nonly = '$'",
+        "[[receiver]]\nurl = 'smtp://mail'\nto = '$'",
+        "[[maintenance]]\nevery = '$'\nfor = '1h'\ncovers = 'a'\nreason = 'b'",
+        "reach = ['$']",
+    ];
+    for place in places {
+        for name in ["HASHED", "HASHED_OPTION", "LISTED", "WORD"] {
+            let text = place.replace('$', &format!("${{{name}}}"));
+            let error = document(&text).err().unwrap_or_default();
+            assert!(!error.to_lowercase().contains("hush"), "{text}\n{error}");
+        }
+    }
+    let error = document("[[check]]\ntarget = 'http://shop/?key=${HASHED}'").unwrap_err();
+    assert!(error.contains("write it as %23"), "{error}");
+}
+
+#[test]
+fn a_variable_in_a_secret_file_gets_a_warning() {
+    for (option, contents, is_expected) in [
+        ("header-file", "X-Key: ${PLAIN}", true),
+        ("body-file", r#"{"key": "${UNSET}"}"#, true),
+        ("body-file", r#"{"price": "${ 5 }"}"#, false),
+    ] {
+        let text = format!(
+            "[[check]]\ntarget = 'https://shop/'\nmethod = 'POST'\n{option} = \
+             'secrets/pagerduty-key'"
+        );
+        let checkout = Checkout::new(text, contents);
+        let file = read(&checkout.0.join("mesh.toml"), Variables::new(&variable)).unwrap();
+        let has_warning = file.warnings.iter().any(|warning| warning.contains("${VARIABLE}"));
+        assert_eq!(has_warning, is_expected, "{contents}");
+    }
+}
+
+#[test]
+fn a_syntax_error_above_the_tables_is_the_only_mistake_that_is_reported() {
+    let text = "check = ['host']\nname = owl\n[[check]]\ntarget = 'ping:a'";
+    let mut problems = Vec::new();
+    crate::sources::Sources::of_text(Path::new("config.toml"), text, &mut problems);
+    let [problem] = &problems[..] else { panic!("{problems:?}") };
+    assert!(problem.0.contains("line 2"), "{problem}");
 }
 
 #[test]

@@ -79,9 +79,13 @@ pub(crate) fn parts(text: &str) -> Vec<Cow<'_, str>> {
     let before =
         text.split_inclusive('\n').take_while(|line| !line.trim_start().starts_with("[[check]]"));
     let (head, tail) = text.split_at(before.map(str::len).sum());
-    if tail.is_empty()
-        || !DeTable::parse(head).is_ok_and(|head| head.get_ref().contains_key("check"))
-    {
+    if tail.is_empty() {
+        return vec![text.into()];
+    }
+    let (table, errors) = DeTable::parse_recoverable(head);
+    // A head that only fails on its own ends inside a string of several lines.
+    let is_in_string = !errors.is_empty() && DeTable::parse(text).is_ok();
+    if is_in_string || !table.get_ref().contains_key("check") {
         return vec![text.into()];
     }
     let blank: String = head.bytes().map(|byte| if byte == b'\n' { '\n' } else { ' ' }).collect();
