@@ -106,14 +106,18 @@ impl Replica {
         }
     }
 
-    /// Continues with the revision of the previous run, whichever key signed it.
+    /// Continues with the revision of the previous run. If the key or the name of the mesh has
+    /// changed since, it stays in force until any new revision arrives.
     ///
     /// # Errors
     ///
-    /// If it's damaged, or if the bot has moved to a different mesh.
+    /// If it's damaged, or if the bot has moved to a mesh with both a different name and key.
     pub fn restore(&mut self, bytes: &[u8]) -> Result<(), Refusal> {
-        let revision = Revision::open_stored(bytes)?;
-        self.check_mesh(&revision)?;
+        let revision = Revision::open_stored(bytes)?.held_in(&self.mesh);
+        let was_named = revision.header().mesh != MeshName::default();
+        if was_named && Some(revision.signer()) != self.key {
+            self.check_mesh(&revision)?;
+        }
         self.adopt(revision);
         Ok(())
     }
@@ -180,7 +184,8 @@ impl Replica {
     }
 
     fn trusted(&self) -> Option<&Revision> {
-        self.revision.as_deref().filter(|revision| Some(revision.signer()) == self.key)
+        let revision = self.revision.as_deref()?;
+        (Some(revision.signer()) == self.key && !revision.is_foreign()).then_some(revision)
     }
 
     fn stamp(&self) -> Option<Stamp> {

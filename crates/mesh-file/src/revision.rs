@@ -7,7 +7,7 @@ use std::io::{Read as _, Write as _};
 
 use canary_core::{MeshName, Reader, Wall, put_varint};
 use canary_insight::packed;
-use canary_insight::rollout::Stamp;
+use canary_insight::rollout::{KeyId, Stamp};
 use flate2::Compression;
 use flate2::read::DeflateDecoder;
 use flate2::write::DeflateEncoder;
@@ -41,6 +41,8 @@ pub struct Revision {
     signer: PublicKey,
     document: Document,
     has_later_settings: bool,
+    /// Whether the bot that has it is no longer in the mesh that it was signed for.
+    is_foreign: bool,
     digest: u32,
     bytes: Vec<u8>,
 }
@@ -97,7 +99,15 @@ impl Revision {
             return Err(TooLarge);
         }
         let digest = digest_of(&signature);
-        Ok(Self { header, signer, document, has_later_settings: false, digest, bytes })
+        Ok(Self {
+            header,
+            signer,
+            document,
+            has_later_settings: false,
+            is_foreign: false,
+            digest,
+            bytes,
+        })
     }
 
     /// Reads bytes that `key` must have signed. Nothing is unpacked before that is proven.
@@ -126,7 +136,8 @@ impl Revision {
         let mut reader = Reader(&body);
         let (header, document) = read_body(&mut reader).ok_or(OpenError::Format)?;
         let (has_later_settings, digest) = (!reader.0.is_empty(), digest_of(signature));
-        Ok(Self { header, signer, document, has_later_settings, digest, bytes: bytes.to_vec() })
+        let bytes = bytes.to_vec();
+        Ok(Self { header, signer, document, has_later_settings, is_foreign: false, digest, bytes })
     }
 
     /// Reads what this bot has stored itself. Its key may have been replaced since.
@@ -158,10 +169,21 @@ impl Revision {
         self.signer
     }
 
-    /// The short form for rows.
+    /// Marks it as foreign unless it was signed for this mesh.
+    pub(crate) fn held_in(self, mesh: &MeshName) -> Self {
+        Self { is_foreign: self.header.mesh != *mesh, ..self }
+    }
+
+    /// Whether it was signed before this bot's mesh got its name.
+    pub fn is_foreign(&self) -> bool {
+        self.is_foreign
+    }
+
+    /// The short form for rows. A foreign revision has no signer there, so that no peer asks for it.
     pub fn stamp(&self) -> Stamp {
         let Header { number, signed_at, .. } = self.header;
-        Stamp { number, signed_at, digest: self.digest, signer: self.signer.id() }
+        let signer = if self.is_foreign { KeyId(0) } else { self.signer.id() };
+        Stamp { number, signed_at, digest: self.digest, signer }
     }
 
     /// Tells it apart from another revision with the same number.

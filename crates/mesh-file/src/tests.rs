@@ -68,6 +68,32 @@ fn a_member_can_neither_roll_back_nor_forge_nor_replay_another_mesh() {
     assert_eq!(replica.entry(), self::replica().entry());
 }
 
+#[test]
+fn a_renamed_mesh_keeps_its_revision_until_any_new_one_arrives_but_a_host_that_moves_does_not() {
+    let other_key = AdminKey::new([2; 32]);
+    let of = |mesh: &str, number, key| {
+        let header = Header { mesh: mesh.parse().unwrap_or_default(), ..header(number) };
+        Revision::sign(header, document("Welcome"), key).unwrap()
+    };
+    let admin = admin();
+    for (stored, is_kept) in [
+        (of("", 5, &admin), true),
+        (of("", 5, &other_key), true),
+        (of("staging", 5, &admin), true),
+        (of("staging", 5, &other_key), false),
+    ] {
+        let mut replica = Replica::new("prod".parse().unwrap(), Some(admin.public()), 1);
+        assert_eq!(replica.restore(stored.reveal()).is_ok(), is_kept, "{stored:?}");
+        assert_eq!(
+            (replica.revision().is_some(), replica.entry().trusted_stamp()),
+            (is_kept, None)
+        );
+        let asking = Message { key: admin.public().id(), stamp: None, file: &[] }.pack();
+        assert!(Message::read(&replica.answer(&asking).unwrap()).unwrap().file.is_empty());
+        assert_eq!(offer(&mut replica, of("prod", 1, &admin).reveal()), 1);
+    }
+}
+
 /// Revision 6 as a later release might sign it: with more after the list of windows.
 fn of_later_release() -> Vec<u8> {
     use std::io::{Read as _, Write as _};

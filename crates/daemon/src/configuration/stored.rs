@@ -44,6 +44,12 @@ impl StoredFile {
             warn!(file = NAME, %why, "cannot use the stored mesh file; waiting to get it from a \
              peer");
         }
+        if replica.revision().is_some_and(|revision| revision.is_foreign()) {
+            warn!(
+                "the mesh has been renamed; this bot keeps running its mesh file, but new nodes \
+                 won't get it until you apply it again"
+            );
+        }
         self.stamp = replica.entry().stamp.filter(|_| in_memory.is_none());
     }
 

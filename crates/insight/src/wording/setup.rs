@@ -100,7 +100,10 @@ impl Lag {
             Self::Down => "the bot is down, and will catch up when it's back",
             Self::OlderRelease => "old (Go) bots don't use the mesh file",
             Self::NoKey => "admin-public-key isn't set",
-            Self::OtherKey => "admin-public-key is a different key from the one that signed it",
+            Self::OtherKey => {
+                "admin-public-key is a different key from the one that signed it, or the mesh \
+                 was renamed"
+            }
             Self::NoTls => "the mesh port needs TLS and credentials to carry secrets",
             Self::Refused => "the bot can't use it, and its log says why",
             Self::Pending => "it hasn't arrived yet",
