@@ -14,6 +14,7 @@ pub mod named_files;
 pub mod own_address;
 mod parse;
 pub mod review;
+pub mod risks;
 mod settings;
 mod shown;
 pub mod sources;

@@ -1,15 +1,12 @@
-//! What `config apply` refuses in a mesh file, and what it warns about.
+//! What `config apply` refuses in a mesh file.
 
 use std::collections::BTreeSet;
 
+use canary_core::Record;
 use canary_core::reach::Rules;
-use canary_core::{Record, Snapshot};
-use canary_delivery::alerts::AlertReceiver;
-use canary_insight::silences::covers_node;
 use canary_mesh_file::{Document, Entry};
 
 use crate::entries::{Entries, Selection, rules, verify_filters};
-use crate::merge::check_labels;
 use crate::subject::Subject;
 
 /// Says why a file can't be applied. A new limit belongs here, because bots never refuse a revision
@@ -49,24 +46,4 @@ pub fn unmatched(document: &Document, nodes: &[&Record]) -> Vec<String> {
         }
     }
     unmatched
-}
-
-/// The values of `only`, `except` and `covers` that match no node or check, such as `team=bda`.
-pub fn unmatched_names(
-    document: &Document,
-    snapshot: &Snapshot,
-    nodes: &[&Record],
-) -> BTreeSet<String> {
-    let mesh = Entries::of(document, Some(&snapshot.me));
-    let mut names = BTreeSet::from_iter(mesh.windows.iter().flat_map(|of| &of.covers).cloned());
-    for selection in mesh.receivers.iter().map(AlertReceiver::selection) {
-        names.extend(selection.only.into_iter().chain(selection.except));
-    }
-    let labels = check_labels(&[], &mesh);
-    let running = snapshot.checks();
-    names.retain(|name| {
-        !nodes.iter().any(|node| covers_node(name, node))
-            && !labels.checks().chain(running.keys()).any(|check| labels.matches(name, check))
-    });
-    names
 }

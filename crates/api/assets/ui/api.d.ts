@@ -793,6 +793,7 @@ export type RevisionChanges = {
   changes: Array<EntryChange>;
   is_same: boolean;
   needs_confirmation: boolean;
+  to_confirm: Array<string>;
   warnings: Array<string>;
 };
 
@@ -801,6 +802,7 @@ export type Rollout = {
   is_current: boolean;
   live_nodes: number;
   revision?: Revision | null;
+  storage: string;
 };
 
 export type RouteHop = {

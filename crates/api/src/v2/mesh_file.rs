@@ -8,7 +8,7 @@ use axum::extract::rejection::JsonRejection;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use canary_core::MemberView;
-use canary_insight::rollout::{self, Lag, RevisionEntry, Stamp};
+use canary_insight::rollout::{self, Lag, RevisionEntry, Stamp, Storage};
 use canary_queries::json::{MeshFile, NewRevision, NodeBehind, RevisionChanges, Rollout};
 use http::StatusCode;
 
@@ -97,11 +97,13 @@ pub(super) async fn rollout(State(api): State<Arc<Api>>) -> Json<Rollout> {
     }
     let is_newer =
         |newest: Stamp| own.is_none_or(|own| own.signer == newest.signer && own < newest);
+    let storage = own.map_or(Storage::Memory, |own| Storage::of(own, &snapshot));
     Json(Rollout {
         revision,
         is_current: snapshot.settled && !rollout::newest(&snapshot).is_some_and(is_newer),
         live_nodes: snapshot.present().filter(|member| member.takes_part).count() + 1,
         behind,
+        storage: storage.as_str().to_owned(),
     })
 }
 

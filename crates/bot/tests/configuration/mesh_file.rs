@@ -148,7 +148,7 @@ fn a_file_adds_edits_and_removes_entries_on_all_bots_and_its_secrets_show_nowher
     mesh.await_output(1, &["checks"], "3 of 3");
 
     let second = format!("{shop}contains = 'ok'\n{printer}");
-    assert_exit(&mesh.refusal(&second), 1, &["nothing was applied", "--yes"]);
+    assert_exit(&mesh.refusal(&second), 1, &["nothing was applied", "pass --confirm 'chat'"]);
     assert_eq!(
         mesh.apply(&second, &["--yes"]),
         "+ check    printer\n~ check    shop (contains)\n- receiver chat\nApplied revision 2 on \
@@ -174,6 +174,97 @@ fn a_file_adds_edits_and_removes_entries_on_all_bots_and_its_secrets_show_nowher
         assert!(!public.contains("hush"), "{public}");
     }
     assert_eq!(chat.texts(), [""; 0]);
+}
+
+/// What a dry run asks to have confirmed.
+fn to_confirm(mesh: &Mesh, text: &str) -> String {
+    let output = mesh.applying(0, text).arg("--dry-run").output().unwrap();
+    assert_exit(&output, 0, &[]);
+    let said = String::from_utf8_lossy(&output.stderr);
+    let flags = said.split_once("without a question, pass ").unwrap_or_default().1;
+    flags.trim().replace("--confirm ", "").replace('\'', "")
+}
+
+#[test]
+fn apply_only_asks_about_what_a_revision_newly_keeps_the_mesh_from_hearing() {
+    let _turn = beside_others();
+    let (mut mesh, pager) = (Mesh::trusting(3), Webhook::start());
+    let api = mesh.bots[0].api();
+    let receiver = |name: &str| {
+        format!("[[receiver]]\nname = '{name}'\nurl = 'http://{}/to-{name}'\n", pager.address)
+    };
+    let (db, oncall) = (check("db", CLOSED), receiver("oncall"));
+    let cache = check("cache", &format!("http://{api}/livez"));
+    let file = [
+        db.clone(),
+        cache.clone(),
+        check("shop", &format!("tcp:{api}")) + "from = ['bot-01']\nlabel = ['team=web']\n",
+        check("printer", "tcp:127.0.0.1:10") + "from = ['nobody']\n",
+        oncall.clone(),
+        receiver("chat"),
+        receiver("team") + "only = ['shop', 'retired']\n",
+        "[[maintenance]]\ncovers = ['team=web']\nevery = 'Sunday 02:00'\nfor = '1m'\n".to_owned(),
+        "reason = 'patching'\n".to_owned(),
+    ]
+    .concat();
+    assert_eq!(to_confirm(&mesh, &file), "printer retired");
+    assert_exit(
+        &mesh.applying(0, &file).arg("--confirm=printer").output().unwrap(),
+        1,
+        &["retired"],
+    );
+    mesh.apply(&file, &["--confirm=printer", "--confirm=retired", "--confirm=other"]);
+    eventually!(SOON, || to_confirm(&mesh, &file.replace(&db, "")) == "db");
+    mesh.bots[2].kill();
+    mesh.await_output(0, &["nodes", "--plain"], "dead");
+
+    let twins = check("db-1", CLOSED) + &check("db-2", CLOSED) + "every = '1m'\n";
+    for (old, new, expected) in [
+        (&*oncall, "", "oncall"),
+        (&oncall, &receiver("pager"), "oncall"),
+        ("name = 'oncall'", "name = 'pager'", ""),
+        ("to-oncall", "to-another", ""),
+        (&cache, "", ""),
+        ("name = 'db'", "name = 'postgres'", ""),
+        (CLOSED, "tcp:127.0.0.1:11", ""),
+        (&db, &twins, "db"),
+        ("name = 'shop'", "name = 'store'", "shop"),
+        ("label = ['team=web']", "", "team=web"),
+        ("['bot-01']", "['bot-1']", "shop"),
+        ("['bot-01']", "['bot-02']", ""),
+        ("name = 'printer'", "name = 'plotter'", ""),
+    ] {
+        assert_eq!(to_confirm(&mesh, &file.replace(old, new)), expected, "{old} becomes {new}");
+    }
+}
+
+#[test]
+fn a_mesh_that_gets_a_name_keeps_running_its_file() {
+    let _turn = beside_others();
+    let mut mesh = Mesh::trusting(2);
+    mesh.apply(&check("db", CLOSED), &[]);
+    mesh.bots.iter_mut().for_each(Bot::kill);
+    (0..2).for_each(|bot| mesh.configure(bot, &(trusting(&admin()) + "mesh-name = 'prod'")));
+    mesh.bots = mesh.bots.iter().map(|bot| bot.plan.start()).collect();
+    settle(&mesh.bots);
+    mesh.await_output(1, &["checks"], "db");
+    assert!(!mesh.bots[0].ask(&["status"]).1.contains("revision"));
+    assert_eq!(mesh.apply(&check("db", CLOSED), &[]), "Applied revision 2 on all 2 nodes.\n");
+}
+
+#[test]
+fn apply_fails_unless_some_bot_can_store_the_revision() {
+    let _turn = beside_others();
+    let mesh = Mesh::trusting(2);
+    // A bot writes this file first, and then renames it.
+    let blocked = |bot: &Bot| mesh.directory.0.join(bot.name()).join("mesh-file.new");
+    std::fs::create_dir_all(blocked(&mesh.bots[0])).unwrap();
+    mesh.apply(&check("first", CLOSED), &[]);
+    std::fs::create_dir_all(blocked(&mesh.bots[1])).unwrap();
+    let second = check("second", CLOSED);
+    assert_exit(&mesh.refusal(&second), 1, &["revision 2 is in force, but no bot could store it"]);
+    std::fs::remove_dir(blocked(&mesh.bots[1])).unwrap();
+    eventually!(SOON, || mesh.refusal(&second).status.success());
 }
 
 #[test]

@@ -59,8 +59,13 @@ pub struct RevisionChanges {
     pub changes: Vec<EntryChange>,
     /// Whether the revision in force is the same in every way, so that there's nothing to publish.
     pub is_same: bool,
-    /// Whether it removes the file's last receiver or everything, or splits the mesh.
+    /// Whether the mesh would hear less with it, for example because it removes a receiver.
     pub needs_confirmation: bool,
+    /// The names of the receivers, checks and filter values that this applies to. `reach` stands for
+    /// rules that split the mesh, and `everything` for an empty file.
+    #[serde(default)]
+    #[schema(required)]
+    pub to_confirm: Vec<String>,
     /// What is probably a mistake, such as a check that no node would run.
     pub warnings: Vec<String>,
 }
@@ -89,6 +94,11 @@ pub struct Rollout {
     pub live_nodes: usize,
     /// The expected nodes that don't run all of it.
     pub behind: Vec<NodeBehind>,
+    /// `disk` once a live node has stored it, `memory` if none of those that run it has a data
+    /// directory, and otherwise `failing`.
+    #[serde(default)]
+    #[schema(required)]
+    pub storage: String,
 }
 
 impl Rollout {

@@ -3,7 +3,7 @@
 set -e
 third=${HOSTS##* }
 firewall() { for chain in 'INPUT ! -i' 'OUTPUT ! -o'; do ip netns exec "$third" sh -c "iptables -w $1 $chain lo -j DROP"; done; }
-apply() { scp mesh.toml canary-1: && ssh canary-1 "HOOK=$RECEIVER/hush-path canary-bot config apply mesh.toml"; }
+apply() { scp mesh.toml canary-1: && ssh canary-1 "HOOK=$RECEIVER/hush-path canary-bot config apply mesh.toml $*"; }
 # shows HOST WORDS COMMAND: waits until the command prints these words.
 shows() {
     local begun=$SECONDS
@@ -68,6 +68,6 @@ shows canary-1 'all 6 paths measured' 'canary-bot status'
 shows canary-1 '0 of 3' 'canary-bot checks'
 
 sed -i '/name = "shop"/{n;q}' mesh.toml
-apply | grep -x -- '- check    ledger'
+apply --confirm ledger | grep -x -- '- check    ledger'
 shows canary-2 ': 0 open' 'canary-bot alert list'
 echo 'one file configures the mesh'

@@ -10,7 +10,7 @@ use canary_client::{AskError, Client};
 use canary_config::last_release;
 use canary_core::MeshName;
 use canary_insight::format::{count, list_up_to};
-use canary_insight::rollout::{Lag, is_last_release};
+use canary_insight::rollout::{Lag, Storage, is_last_release};
 use canary_mesh_file::{AdminKey, Document, Header, Revision};
 use canary_queries::json::{
     self, EntryChange, MeshFile, NewRevision, NodeBehind, RevisionChanges, Rollout,
@@ -121,6 +121,12 @@ impl Proposal {
                  that one won; compare with --dry-run, then apply yours again",
                 printable(by)
             ))),
+            None if rollout.storage == Storage::Failing.as_str() => {
+                Err(AskError::Refused(format!(
+                    "revision {number} is in force, but no bot could store it. Fix the disk of \
+                     --data-dir before you restart the bots; there's no need to repeat this"
+                )))
+            }
             None => Ok(Outcome { number, is_new, rollout }),
         }
     }
@@ -207,8 +213,9 @@ async fn wait(server: &Client, id: &str, timeout: Option<Duration>) -> Result<Ro
             let is_on_its_way =
                 rollout.behind.iter().any(|node| node.reason == Lag::Pending.as_str());
             let is_stuck = !is_on_its_way && begun.elapsed() >= STUCK_AFTER;
+            let is_done = live_behind(rollout) == 0 && rollout.storage != Storage::Failing.as_str();
             // A bot that has just restarted knows neither its peers nor their revisions.
-            is_over = rollout.is_current && (is_stuck || live_behind(rollout) == 0)
+            is_over = rollout.is_current && (is_stuck || is_done)
                 || rollout.revision.as_ref().is_some_and(|current| current.id != id);
         }
         if is_over || begun.elapsed() >= allowed {
@@ -235,6 +242,11 @@ impl Outcome {
     /// Whether all live nodes run it.
     pub(crate) fn is_complete(&self) -> bool {
         self.rollout.is_current && live_behind(&self.rollout) == 0
+    }
+
+    /// Whether no bot that runs it has a data directory.
+    pub(crate) fn is_only_in_memory(&self) -> bool {
+        self.rollout.storage == Storage::Memory.as_str()
     }
 
     pub(crate) fn text(&self) -> String {
