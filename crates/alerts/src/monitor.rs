@@ -10,6 +10,7 @@
 //! 5. After each of these calls, apply the outputs from [`Monitor::take_outputs`].
 
 mod baselines;
+mod check_edits;
 mod lists;
 pub(crate) mod windows;
 
@@ -27,6 +28,7 @@ use canary_insight::{
 };
 
 use self::baselines::{BASELINES_FILE, BaselineFile};
+use self::check_edits::{CHECK_EDITS_FILE, EditLog};
 use self::lists::{RESTARTS_FILE, RestartList, SILENCES_FILE, SilenceList};
 use self::windows::{Window, Windows};
 use crate::audit::overview::AlertOverview;
@@ -44,6 +46,7 @@ pub struct Monitor {
     windows: Windows,
     restarts: RestartList,
     baselines: BaselineFile,
+    check_edits: EditLog,
     alerts: Alerts,
     watchdog: Option<Watchdog>,
     /// The assessment that alerting works from.
@@ -63,6 +66,7 @@ impl Monitor {
             windows: Windows::default(),
             restarts: RestartList::default(),
             baselines: BaselineFile::default(),
+            check_edits: EditLog::default(),
             alerts: Alerts::new(receivers),
             watchdog: None,
             latest: None,
@@ -74,7 +78,8 @@ impl Monitor {
     /// The names of the files that the monitor stores.
     pub fn files(&self) -> Vec<String> {
         let lists =
-            [SILENCES_FILE, RESTARTS_FILE, BASELINE_LOSS_FILE, BASELINES_FILE].map(str::to_owned);
+            [SILENCES_FILE, RESTARTS_FILE, BASELINE_LOSS_FILE, BASELINES_FILE, CHECK_EDITS_FILE]
+                .map(str::to_owned);
         lists.into_iter().chain(self.alerts.files()).collect()
     }
 
@@ -90,6 +95,7 @@ impl Monitor {
                 true
             }
             BASELINES_FILE => self.baselines.restore(text, &mut self.outputs),
+            CHECK_EDITS_FILE => self.check_edits.restore(text, &mut self.outputs),
             _ => self.alerts.restore(name, text, now),
         }
     }
@@ -302,6 +308,8 @@ impl Monitor {
     }
 
     fn exchange_silences(&mut self, main: &Snapshot) {
+        // A silence needs these to find a renamed check.
+        self.check_edits.exchange(main, &mut self.outputs);
         self.outputs.extend(self.silences.exchange(main));
         let latest = self.latest.as_ref();
         self.windows.update(latest.map_or(main.now, |of| advanced(of.now, main.now.time)));

@@ -78,6 +78,7 @@ impl Merged {
                 (None, Some(at)) => {
                     is_taken[at] = true;
                     if theirs.check().name().is_some() {
+                        self.check_labels.remove(self.checks[at].check());
                         self.checks[at] = theirs;
                     }
                 }
@@ -133,6 +134,9 @@ pub(crate) fn check_labels(local: &[CheckSetting], mesh: &Entries) -> CheckLabel
     }
     for own in local {
         labels.add(own.check(), own.labels());
+    }
+    for setting in mesh.checks.iter().chain(&mesh.other_checks).chain(local) {
+        labels.set_hidden(setting.check(), setting.hidden_digest());
     }
     labels
 }

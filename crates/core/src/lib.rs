@@ -45,6 +45,7 @@
 //!
 //! `docs/start/concepts.md` explains the terms.
 
+mod check_edits;
 mod check_labels;
 mod config;
 mod context;
@@ -69,6 +70,7 @@ mod util;
 pub use core::freshness::{RowState, Unmeasured, unmeasured};
 pub use core::{CheckedBy, Core, MemberView, Snapshot};
 
+pub use check_edits::{CheckEdit, CheckEdits, CheckList, Kept};
 pub use check_labels::CheckLabels;
 pub use config::{Config, ConfigError, Kind, Setting, Value};
 pub use context::counters::{Event, EventKind, Events, Refusal, Refusals};

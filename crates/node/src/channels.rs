@@ -38,6 +38,8 @@ pub(crate) enum Command {
     Rules(canary_core::reach::Rules),
     /// New labels of the checks.
     CheckLabels(canary_core::CheckLabels),
+    /// Which checks are forms of each other.
+    CheckEdits(Arc<canary_core::CheckEdits>),
     /// Data for the own row.
     Publish { entry: RowEntry, is_urgent: bool },
     /// Begin, change or end the search for a lossy link.

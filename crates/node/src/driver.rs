@@ -364,6 +364,7 @@ impl Driver {
                 }
                 self.parts.core.find_route(id, &source, target, clock::now());
             }
+            Command::CheckEdits(edits) => self.parts.core.set_check_edits(edits),
             Command::Baselines(stored) => self.parts.core.handle_baselines(stored),
             Command::PlannedChecks(checks) => {
                 self.parts.core.handle_planned_checks(checks, clock::now());

@@ -25,8 +25,8 @@ use std::time::Duration;
 
 use canary_core::reach::Rules;
 use canary_core::{
-    CheckLabels, Config, Core, Events, Failure, Labels, MemberView, NodeName, Now, Snapshot,
-    Status, Target, Time, Wall,
+    Config, Core, Events, Failure, Labels, MemberView, NodeName, Now, Snapshot, Status, Target,
+    Time, Wall,
 };
 use canary_old_bots::outside_gossip;
 use fastrand::Rng;
@@ -103,7 +103,6 @@ pub struct World {
     /// The rules of the bots that start from now on.
     rules: Rules,
     /// The labels of checks that all bots know.
-    check_labels: CheckLabels,
     /// Connections that these rules do not require are dropped.
     firewall: Option<Rules>,
     dropped_by_firewall: u64,
@@ -155,7 +154,6 @@ impl World {
             rng: Rng::with_seed(seed),
             config,
             rules: Rules::NONE,
-            check_labels: CheckLabels::default(),
             firewall: None,
             dropped_by_firewall: 0,
             link,
@@ -260,7 +258,6 @@ impl World {
             seed,
             now,
         );
-        core.set_check_labels(self.check_labels.clone());
         core = options(core.with_rules(self.rules.clone(), true));
         if self.hosts_old_bots {
             core = core.with_outside_gossip(outside_gossip(&self.config));

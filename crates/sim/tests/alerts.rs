@@ -147,7 +147,10 @@ impl Run {
             self.world.tell(id, |core, now| match output {
                 Output::Entry { entry, is_urgent } => core.handle_entry(entry, is_urgent, now),
                 Output::SentAlerts(alerts) => core.handle_sent_alerts(alerts, now),
-                Output::Search { .. } | Output::Baselines(_) | Output::File { .. } => {}
+                Output::Search { .. }
+                | Output::Baselines(_)
+                | Output::CheckEdits(_)
+                | Output::File { .. } => {}
             });
         }
     }

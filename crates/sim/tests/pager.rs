@@ -8,6 +8,7 @@ mod old_faults;
 mod quiet;
 mod receiver_lists;
 mod reminders;
+mod renames;
 mod resolutions;
 mod restricted;
 mod storms;

@@ -2,10 +2,13 @@
 //!
 //! Rows only list the checks that a bot has now. A check has changed if a live host that used to
 //! list it no longer does. A host that has died shows nothing either way.
+//!
+//! Its successor is its later form. A bot of 0.6.0 publishes no edits, so failing that, it's a check
+//! that has taken its place in the same row.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use canary_core::{CheckTarget, CheckedBy, NodeName, Record, ServiceCheck, Snapshot, Time};
+use canary_core::{CheckTarget, CheckedBy, Kept, NodeName, Record, ServiceCheck, Snapshot, Time};
 use canary_insight::Severity;
 use canary_insight::limits::{CHECKS_READ, REOPENED_WITHIN};
 
@@ -54,14 +57,19 @@ impl Followed {
         for host in current {
             self.hosts.insert(host.name.clone(), zone(host).to_owned());
         }
-        let mut similar = all.iter().filter(|(other, _)| may_succeed(other, check));
+        let similar = all.iter().filter(|(other, _)| Kept::between(check, other).is_some());
         let beside = similar.clone().filter(|(_, by)| hosts(by).any(|of| names.contains(&of.name)));
         self.siblings.extend(beside.map(|(other, _)| other.clone()));
-        let successor = similar.find(|(other, by)| {
+        let in_its_place = similar.filter(|(other, by)| {
             !self.siblings.contains(other) && hosts(by).any(|host| dropped.contains_key(&host.name))
         });
+        let in_its_place = in_its_place.map(|(other, _)| other);
+        let mut later = main.check_labels.later_forms(check).into_iter();
+        let successor = later
+            .find(|form| !dropped.is_empty() && all.contains_key(form))
+            .or_else(|| in_its_place.min_by_key(|other| Kept::between(check, other)));
         let edited_at = self.successor.as_ref().map_or(now, |(_, at)| *at);
-        self.successor = successor.map(|(other, _)| (other.clone(), edited_at));
+        self.successor = successor.map(|other| (other.clone(), edited_at));
         let before = std::mem::take(&mut self.removed);
         if self.successor.is_some() {
             return;
@@ -129,12 +137,6 @@ pub(crate) struct Replacement<'a> {
 
 fn hosts(by: &CheckedBy) -> impl Iterator<Item = &Record> {
     by.results.iter().map(|(host, _)| host).chain(&by.others).map(|host| &**host)
-}
-
-/// An edit keeps the name, or changes nothing else.
-fn may_succeed(new: &ServiceCheck, old: &ServiceCheck) -> bool {
-    let has_same_name = new.name().is_some() && new.name() == old.name();
-    new != old && (has_same_name || new.without_name() == old.without_name())
 }
 
 /// Whether the host's current row arrives.

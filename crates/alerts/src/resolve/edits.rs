@@ -21,6 +21,21 @@ pub(crate) fn follow(alert: &mut Alert, round: &Round<'_>) {
             alert.cover.components.entry(new).or_insert(Listing::Covered);
         }
     }
+    // A bot that started after the edit has never seen the old form fail.
+    for (id, failure) in &round.down.failures {
+        if !alert.cover.lists(*id) && covers_earlier_form(alert, &failure.component, round) {
+            alert.cover.components.insert(*id, Listing::Covered);
+        }
+    }
+}
+
+/// An old form never recovers, so the alert is only over for a check once it has released any form.
+fn covers_earlier_form(alert: &Alert, component: &Component, round: &Round<'_>) -> bool {
+    let Component::Check { check, zone, severity } = component else { return false };
+    let forms = round.snapshot.check_labels.earlier_forms(check).into_iter();
+    let mut listed = Vec::from_iter(forms.map(|of| ComponentId::of_check(of, zone, *severity)));
+    listed.retain(|id| alert.cover.lists(*id));
+    !listed.is_empty() && listed.iter().all(|id| alert.cover.covers(*id))
 }
 
 /// Whether an incident is the warning's own problem, found again in the new form of its check.
@@ -43,7 +58,10 @@ fn is_found_again(Impact { incident, .. }: &Impact, alert: &Alert, round: &Round
         return false;
     }
     let mut edited = incident.checks.iter().filter(|check| !alert.scope.has_check(check));
-    edited.any(|check| ids(check, incident.severity, round).any(|id| alert.cover.covers(id)))
+    edited.any(|check| {
+        let forms = round.snapshot.check_labels.earlier_forms(check).into_iter().chain([check]);
+        forms.flat_map(|form| ids(form, incident.severity, round)).any(|id| alert.cover.covers(id))
+    })
 }
 
 /// The ids that a check may have in the mesh's zones.
@@ -65,7 +83,9 @@ pub(crate) fn has_no_check_left(alert: &Alert, round: &Round<'_>) -> bool {
     if kind != Some(Kind::CheckFailed) || alert.scope.has_paths() || has_worked {
         return false;
     }
-    !round.snapshot.checks().keys().any(|check| {
+    let (running, known) = (round.snapshot.checks(), &round.snapshot.check_labels);
+    let earlier = running.keys().flat_map(|check| known.earlier_forms(check));
+    !running.keys().chain(earlier).any(|check| {
         let mut own = Severity::ALL.into_iter().flat_map(|severity| ids(check, severity, round));
         alert.scope.has_check(check) || own.any(|id| alert.cover.lists(id))
     })

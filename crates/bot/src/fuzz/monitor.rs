@@ -193,7 +193,10 @@ impl Driver {
                     self.directory.insert(name.clone(), text.clone());
                     self.effects.files.insert(name, text);
                 }
-                Output::SentAlerts(_) | Output::Search { .. } | Output::Baselines(_) => {}
+                Output::SentAlerts(_)
+                | Output::Search { .. }
+                | Output::Baselines(_)
+                | Output::CheckEdits(_) => {}
             }
         }
     }

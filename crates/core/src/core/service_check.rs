@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::{Core, Snapshot};
+use crate::check_edits::CheckEdits;
 use crate::check_labels::CheckLabels;
 use crate::context::PartnerRows;
 use crate::context::members::ME;
@@ -87,7 +88,15 @@ impl Snapshot {
 
 impl Core {
     /// Replaces the labels of the checks.
-    pub fn set_check_labels(&mut self, labels: CheckLabels) {
+    pub fn set_check_labels(&mut self, mut labels: CheckLabels) {
+        labels.succeed(&self.check_labels);
+        self.check_labels = labels.into();
+    }
+
+    /// Replaces the edits that link the forms of each check.
+    pub fn set_check_edits(&mut self, edits: Arc<CheckEdits>) {
+        let mut labels = CheckLabels::clone(&self.check_labels);
+        labels.set_edits(edits);
         self.check_labels = labels.into();
     }
 
@@ -113,6 +122,7 @@ impl Core {
     pub(super) fn poll_service_checks(&mut self, rows: &PartnerRows) {
         let own_row = self.gossip.rows.row(ME).cloned();
         let interval = self.publish_interval().max(self.gossip.relay_time(&self.cx));
+        self.service_checks.take_over_baselines(&self.check_labels);
         let polled = self.service_checks.poll(rows, own_row.as_deref(), interval, &mut self.cx);
         if let Some(to_publish) = polled {
             for entry in to_publish.entries {

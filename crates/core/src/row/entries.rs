@@ -66,6 +66,8 @@ pub enum Topic {
     Receivers,
     /// The revision of the mesh file that the source runs.
     Revision,
+    /// The latest edits of checks.
+    CheckEdits,
 }
 
 impl Topic {

@@ -207,6 +207,11 @@ impl Frame {
 }
 
 impl Row {
+    /// Whether its source has any service checks. This costs much less than [`Self::checks`].
+    pub fn has_checks(&self) -> bool {
+        self.packed_checks().is_some_and(|(packed, _)| !packed.is_empty())
+    }
+
     /// The service checks of its source, with their results at the time of the frame. `None` if the
     /// source has none.
     pub fn checks(&self) -> Option<HostChecks> {

@@ -73,7 +73,16 @@ impl Path {
         self.address
     }
 
-    /// Continues with the baselines of the previous run.
+    pub(super) fn baselines(&self) -> Baselines {
+        Baselines {
+            look_up: self.look_up.times(),
+            round_trip: self.round_trip.times(),
+            answer: self.answer.times(),
+            families: self.families,
+        }
+    }
+
+    /// Continues with the baselines of the previous run, or of an earlier form of the check.
     pub(super) fn resume(&mut self, stored: Baselines) {
         self.look_up.resume(stored.look_up);
         self.round_trip.resume(stored.round_trip);
@@ -233,12 +242,7 @@ impl Path {
             error_status: self.error_status,
             requests: requests.clone().count() as u8,
             errors: requests.filter(|attempt| attempt.failure.is_some()).count() as u8,
-            baselines: Baselines {
-                look_up: self.look_up.times(),
-                round_trip: self.round_trip.times(),
-                answer: self.answer.times(),
-                families: self.families,
-            },
+            baselines: self.baselines(),
             is_young: self.round_trip.is_young(),
         }
     }

@@ -15,6 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use self::own_check::{OUTAGE_INTERVAL_MAX, OwnCheck, RepeatAfterCut};
+use crate::check_labels::CheckLabels;
 use crate::context::output::Output;
 use crate::context::{Context, PartnerRows};
 use crate::identity::NodeName;
@@ -63,7 +64,7 @@ pub(crate) struct ServiceChecks {
     is_listed: bool,
     /// The urgent results in the latest publication.
     published: UrgentResults,
-    /// Those of the previous run, until their checks are planned.
+    /// Those of the previous run and of replaced checks, until a check takes them over.
     stored: StoredBaselines,
     /// When a node last died, and when that last happened soon after another death.
     died_at: Option<Time>,
@@ -131,10 +132,33 @@ impl ServiceChecks {
             };
             self.checks.push(own);
         }
+        if self.stored.0.len() > SERVICE_CHECKS_MAX {
+            self.stored.0.clear();
+        }
+        self.stored.0.extend(before.iter().map(|own| (own.id, own.path.baselines())));
     }
 
     pub(crate) fn resume(&mut self, stored: StoredBaselines) {
-        self.stored = stored;
+        self.stored.0.extend(stored.0);
+    }
+
+    /// Lets each check continue with its stored baselines, or with those of an earlier form. The
+    /// times of another host or protocol say nothing about it.
+    pub(crate) fn take_over_baselines(&mut self, known: &CheckLabels) {
+        if self.stored.0.is_empty() {
+            return;
+        }
+        for own in &mut self.checks {
+            let check = &own.planned.check;
+            let mut forms = known.earlier_forms(check);
+            forms.retain(|form| form.kind() == check.kind() && form.host() == check.host());
+            // The latest form has the last word.
+            for id in forms.into_iter().rev().map(ServiceCheck::id).chain([own.id]) {
+                if let Some(baselines) = self.stored.0.remove(&id) {
+                    own.path.resume(baselines);
+                }
+            }
+        }
     }
 
     /// Orders the measurements that are due. Returns the state to publish, or `None` if this bot
@@ -155,9 +179,6 @@ impl ServiceChecks {
         self.share(rows, own_row, cx);
         self.recheck_after_faults();
         for own in &mut self.checks {
-            if let Some(baselines) = self.stored.0.remove(&own.id) {
-                own.path.resume(baselines);
-            }
             own.path.expire(publish_interval, now);
             own.expire(now);
             if own.is_due(now) {

@@ -151,6 +151,7 @@ impl Driver {
                 reader.is_none_or(|reader| reader.order_search(order))
             }
             Output::Baselines(stored) => self.reader.resume_baselines(stored),
+            Output::CheckEdits(edits) => self.reader.set_check_edits(edits),
             Output::File { .. } => true,
         }
     }

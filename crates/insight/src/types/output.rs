@@ -1,7 +1,9 @@
 //! The data that a bot has to publish or to store.
 
+use std::sync::Arc;
+
 use canary_core::check_path::StoredBaselines;
-use canary_core::{RowEntry, SearchOrder, SentAlerts};
+use canary_core::{CheckEdits, RowEntry, SearchOrder, SentAlerts};
 
 /// Something that the bot has to carry out.
 #[derive(Clone, Debug)]
@@ -24,6 +26,8 @@ pub enum Output {
     },
     /// Let the checks continue with the baselines of the previous run.
     Baselines(StoredBaselines),
+    /// Tell the core which checks are forms of each other.
+    CheckEdits(Arc<CheckEdits>),
     /// Replace a file of the data directory, if there is one.
     File {
         /// Its name.

@@ -7,8 +7,8 @@ use std::time::Duration;
 use canary_core::check_path::StoredBaselines;
 use canary_core::reach::Rules;
 use canary_core::{
-    CheckLabels, Labels, MemberList, MemberView, NoTrace, NodeName, NotRemoved, Record, Response,
-    Route, RowEntry, SearchOrder, SentAlerts, Snapshot,
+    CheckEdits, CheckLabels, Labels, MemberList, MemberView, NoTrace, NodeName, NotRemoved, Record,
+    Response, Route, RowEntry, SearchOrder, SentAlerts, Snapshot,
 };
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -187,6 +187,12 @@ impl Reader {
     #[doc(hidden)]
     pub fn resume_baselines(&self, stored: StoredBaselines) -> bool {
         self.commands.try_send(Command::Baselines(stored)).is_ok()
+    }
+
+    /// Replaces the edits of checks. Returns false if the bot is too busy.
+    #[doc(hidden)]
+    pub fn set_check_edits(&self, edits: Arc<CheckEdits>) -> bool {
+        self.commands.try_send(Command::CheckEdits(edits)).is_ok()
     }
 
     /// Starts or changes this bot's part in the search for a lossy link. `None` ends it. Returns

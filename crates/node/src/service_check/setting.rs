@@ -175,6 +175,12 @@ impl CheckSetting {
         self.options.all("hide").any(|part| part == "path").then_some(&self.address)
     }
 
+    /// Tells apart most targets that have the same text. It's too short to reveal a secret.
+    pub fn hidden_digest(&self) -> u16 {
+        let hidden = self.hidden_path().map_or(self.query(), Secret::reveal);
+        if hidden.is_empty() { 0 } else { stable_hash(hidden.bytes()) as u16 }
+    }
+
     /// Whether both go to the same place, however it's spelled and whatever they expect there. Pings
     /// of two sizes count as two places, because they may get different results.
     pub fn has_target_of(&self, other: &Self) -> bool {

@@ -197,6 +197,9 @@ impl Bot {
                 Output::Baselines(stored) => {
                     world.tell(self.host, |core, _| core.handle_baselines(stored));
                 }
+                Output::CheckEdits(edits) => {
+                    world.tell(self.host, |core, _| core.set_check_edits(edits));
+                }
                 // Additional networks have no routers here.
                 Output::Search { network: Some(_), .. } => {}
                 Output::File { name, text } => {

@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use canary_core::check_path::{self, Measurement, Phase};
 use canary_core::{
-    CheckKind, CheckReport, Failure, Labels, PlannedCheck, ServiceCheck, Time, stable_hash,
+    CheckKind, CheckLabels, CheckReport, CheckTarget, Failure, Kept, Labels, PlannedCheck,
+    ServiceCheck, Time, stable_hash,
 };
 use fastrand::Rng;
 
@@ -33,6 +34,7 @@ const BAD_GATEWAY: u16 = 502;
 #[derive(Debug, Default)]
 pub(super) struct Services {
     checks: BTreeMap<HostId, Vec<ServiceCheck>>,
+    labels: BTreeMap<ServiceCheck, Labels>,
     faults: BTreeMap<(HostId, ServiceCheck), Failure>,
     /// The servers that take another time than [`ANSWER_TIME`].
     answer_times: BTreeMap<ServiceCheck, Duration>,
@@ -46,15 +48,40 @@ impl World {
     pub fn set_checks(&mut self, id: HostId, checks: Vec<ServiceCheck>) {
         self.services.checks.insert(id, checks);
         self.plan_checks(id);
+        if !self.services.labels.is_empty() {
+            self.give_labels_to_all();
+        }
     }
 
     /// Tells all bots a check's labels, including those that start later.
     pub fn label_check(&mut self, check: &ServiceCheck, labels: &Labels) {
-        self.check_labels.add(check, labels);
+        self.services.labels.insert(check.clone(), labels.clone());
+        self.give_labels_to_all();
+    }
+
+    fn give_labels_to_all(&mut self) {
         for host in Vec::from_iter(self.running()) {
-            let all = self.check_labels.clone();
-            self.tell(host, |core, _| core.set_check_labels(all));
+            self.give_labels(host);
         }
+    }
+
+    /// A bot's settings have its own checks. Like a mesh file, they also have the labelled checks of
+    /// other hosts, unless those are other forms of its own.
+    fn give_labels(&mut self, id: HostId) {
+        let Services { checks, labels, .. } = &self.services;
+        let own = checks.get(&id).map_or(&[][..], Vec::as_slice);
+        let mut known = CheckLabels::default();
+        for check in own.iter().filter(|check| check.kind().target() != CheckTarget::Discovered) {
+            known.add(check, &Labels::default());
+        }
+        for (check, labels) in labels {
+            let is_other_form = own.iter().any(|other| Kept::between(check, other).is_some());
+            let is_run = checks.values().any(|all| all.contains(check));
+            if own.contains(check) || is_run && !is_other_form {
+                known.add(check, labels);
+            }
+        }
+        self.tell(id, |core, _| core.set_check_labels(known));
     }
 
     /// A service fails for a host in this way, or works again.
@@ -84,6 +111,7 @@ impl World {
 
     /// Passes the checks of a host to its bot.
     pub(super) fn plan_checks(&mut self, id: HostId) {
+        self.give_labels(id);
         let Some(checks) = self.services.checks.get(&id) else { return };
         let plan = |check: &ServiceCheck| PlannedCheck {
             check: check.clone(),

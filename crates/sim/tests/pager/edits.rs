@@ -49,7 +49,7 @@ impl Mesh {
         });
     }
 
-    fn roll_out_checks(&mut self, gap: u64, checks: &[ServiceCheck]) {
+    pub(super) fn roll_out_checks(&mut self, gap: u64, checks: &[ServiceCheck]) {
         self.roll_out(gap, |mesh, host| mesh.world.set_checks(host, checks.to_vec()));
     }
 }

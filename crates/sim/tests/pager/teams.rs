@@ -145,10 +145,31 @@ fn an_open_alert_keeps_its_check_if_the_filter_or_the_label_changes() {
 fn a_bot_that_does_not_know_the_labels_of_a_check_sends() {
     let unknown = check("tcp:10.0.0.7:443#name=shop");
     for (only, except, pages) in [("team=dba", "", 1), ("", "team=web", 1), ("database", "", 0)] {
-        let mut mesh = start(Behaviour::Chat, selection(only, except))
-            .with_checks(std::slice::from_ref(&unknown));
+        let mut mesh = start(Behaviour::Chat, selection(only, except));
+        for host in ["c1", "c2"].map(|name| mesh.host(name)) {
+            mesh.world.set_checks(host, vec![unknown.clone()]);
+        }
+        assert!(mesh.pass(90).is_empty());
         mesh.set_checks_failing(std::slice::from_ref(&unknown), Some(Failure::Refused));
         assert_eq!(mesh.pass(90).len(), pages, "only {only}, except {except}");
+    }
+}
+
+#[test]
+fn editing_or_removing_a_failing_check_tells_no_other_team() {
+    let slower = check("ping:10.3.0.40#every=20s&name=printer");
+    for edited in [Some(slower), Some(check("ping:10.3.0.40#name=plotter")), None] {
+        let mut mesh = start(Behaviour::Chat, selection("team=dba", ""));
+        let failing = Vec::from_iter(edited.iter().cloned().chain([printer()]));
+        mesh.set_checks_failing(&failing, Some(Failure::Timeout));
+        assert_eq!(mesh.kinds_by_receiver(90), [vec![], vec![Opened]]);
+        let mut checks = vec![database()];
+        if let Some(edited) = &edited {
+            mesh.give_to(edited, "office");
+            checks.push(edited.clone());
+        }
+        mesh.roll_out_checks(0, &checks);
+        assert_eq!(headlines(&mesh.pass(200)), [""; 0], "{edited:?}");
     }
 }
 
