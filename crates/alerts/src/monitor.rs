@@ -205,7 +205,7 @@ impl Monitor {
 
     /// Replaces the maintenance windows. They apply from the next observation on.
     pub fn set_windows(&mut self, windows: Vec<Window>) {
-        self.windows.configured = windows;
+        self.windows.replace(windows);
     }
 
     /// Adds a silence, or records that one has ended.

@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Display;
 
+use canary_history::when::Recurrence;
 use canary_insight::format::{inflect, list};
 use canary_mesh_file::{Document, Entry};
 
@@ -77,6 +78,10 @@ fn new_part(document: &Document) -> Option<String> {
 fn new_in_entry(subject: Subject, entry: &Entry) -> Option<String> {
     let label = subject.label(entry);
     let Some(known) = known_options(subject, entry) else { return Some(format!("the {label}")) };
+    let starts = entry.address.text.reveal().parse::<Recurrence>();
+    if subject == Subject::Maintenance && starts.is_ok_and(|starts| starts.lists_weekdays()) {
+        return Some(format!("several weekdays in the {label}"));
+    }
     for name in entry.options.keys() {
         if !has(&known, name.split('.').next().unwrap_or(name)) {
             return Some(format!("the option {name} of the {label}"));
@@ -118,13 +123,14 @@ mod tests {
         let entry = Entry { title: "x".into(), ..shown::entry(subject, &Definition::parse(line)) };
         match subject {
             Subject::Check => Document { checks: vec![entry; count], ..Document::default() },
+            Subject::Maintenance => Document { windows: vec![entry; count], ..Document::default() },
             _ => Document { receivers: vec![entry; count], ..Document::default() },
         }
     }
 
     #[test]
     fn only_what_the_last_release_lacks_has_to_wait() {
-        use Subject::{Check, Receiver};
+        use Subject::{Check, Maintenance, Receiver};
         for (subject, line, count, expected) in [
             (Check, "HTTPS://shop/#json.db.up=true&method=post&name=x", 6000, None),
             (Check, "host#from=owl", 1, None),
@@ -133,6 +139,8 @@ mod tests {
             (Check, "udp:db:1", 1, Some("the check x")),
             (Check, "tcp:db:1#timeout=1s", 1, Some("the option timeout of the check x")),
             (Check, "dns:db#type=HTTPS", 1, Some("the value of type in the check x")),
+            (Maintenance, "Sundays, 02:00", 1, None),
+            (Maintenance, "Sat, Sun 02:00", 1, Some("several weekdays in the maintenance x")),
             (Receiver, "smtp://mail#to=a@x&severity=critical", 16, None),
             (Receiver, "https://chat/a", 17, Some("more than 16 receivers")),
             (

@@ -34,7 +34,7 @@ pub(crate) fn window(entry: &Entry) -> Result<Window, String> {
     let Some(length) = length.filter(|length| !length.is_zero() && *length <= LENGTH_MAX) else {
         return Err("invalid `for`; use a duration of at most 7 days, such as 2h".to_owned());
     };
-    if length >= starts.period() {
+    if length >= starts.gap_max() {
         return Err(
             "it would never end, because the next one starts first; shorten `for`".to_owned()
         );

@@ -11,7 +11,6 @@ use canary_core::{NodeName, Wall};
 use canary_history::{
     DAY, Extent, HOUR, Minute, Selection, Series, Spans, Step, Steps, Times, cell, zone,
 };
-use canary_insight::silences::{EVERYTHING, covers_service};
 
 use crate::error::QueryError;
 use crate::incidents::{OPEN_BEFORE, events_of, followed};
@@ -138,10 +137,7 @@ impl Drawing {
     async fn add_service(&mut self, service: &Service, host: Option<NodeName>) {
         let snapshot = self.reading.source.snapshot();
         self.episodes.retain(|of| of.affected.checks.iter().any(|check| service.was(check)));
-        self.silences.retain(|PastSilence { covers, .. }| {
-            covers.iter().any(|entry| entry == EVERYTHING)
-                || covers_service(covers, &service.check, &snapshot)
-        });
+        self.silences.retain(|silence| silence.covers_check(&service.forms, &snapshot));
         let zones = self.zones(&measuring(&service.check, &snapshot));
         self.zones_left_out = zones.len().saturating_sub(ZONES_MAX);
         let Self { reading, layout: Layout { period, .. }, episodes, steps, lines, .. } = self;

@@ -18,6 +18,8 @@ use self::silences::SilenceEvents;
 use crate::convert::event::EventType;
 use crate::json::{Event, parse_time};
 use crate::source::HistorySource;
+use crate::stored::check_labels::LabelRecorder;
+use crate::stored::coverage::CoverageRecorder;
 use crate::stored::layout::LayoutRecorder;
 
 /// Turns the changes of a bot into events and notes, and stores them.
@@ -27,12 +29,14 @@ use crate::stored::layout::LayoutRecorder;
 #[derive(Debug, Default)]
 pub struct EventRecorder {
     latest_stored: u64,
-    /// Notes of the pulse that aren't stored yet.
+    /// Notes about the pulse and silences that aren't stored yet.
     unstored: Vec<StoredEvent>,
     notes: Notes,
     silences: SilenceEvents,
     pulse: PulseRecorder,
     layout: LayoutRecorder,
+    check_labels: LabelRecorder,
+    coverage: CoverageRecorder,
 }
 
 impl EventRecorder {
@@ -45,7 +49,9 @@ impl EventRecorder {
     ) -> Vec<Event> {
         let (interruptions, notes) = self.pulse.observe(source.pulse(), snapshot);
         self.unstored.extend(notes);
-        let mut events = self.silences.observe(&source.silences(), report.now);
+        let silences = source.silences();
+        self.unstored.extend(self.coverage.observe(&silences, snapshot));
+        let mut events = self.silences.observe(&silences, report.now);
         events.extend(interruptions);
         events
     }
@@ -66,6 +72,7 @@ impl EventRecorder {
         let traces = self.notes.observe(source, snapshot, report);
         let mut records = std::mem::take(&mut self.unstored);
         records.extend(self.layout.observe(snapshot));
+        records.extend(self.check_labels.observe(snapshot));
         for event in events {
             self.latest_stored = event.sequence;
             // The history has the failures of paths with its measurements.

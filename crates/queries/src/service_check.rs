@@ -78,7 +78,7 @@ async fn recall(
     CheckHistory::of(&records, source, check)
 }
 
-/// The same, with the records of the addresses that the service had before.
+/// The same, with the records of the names and addresses that the service had before.
 async fn recall_by_name(
     reading: &Reading,
     source: &NodeName,
@@ -88,7 +88,10 @@ async fn recall_by_name(
 ) -> CheckHistory {
     let mut history = recall(reading, source, &service.check, period).await;
     let named = episodes.iter().flat_map(|of| &of.affected.checks).filter(|of| service.was(of));
-    let mut named: BTreeMap<_, _> = named.map(|check| (target_name(check), check)).collect();
+    // The search below finds the forms that have its name.
+    let others = service.forms.iter().filter(|form| form.name() != service.check.name());
+    let mut named: BTreeMap<_, _> =
+        named.chain(others).map(|check| (target_name(check), check)).collect();
     named.remove(&target_name(&service.check));
     for check in named.into_values().take(FORMER_MAX) {
         let former = recall(reading, source, check, period).await;
@@ -96,9 +99,9 @@ async fn recall_by_name(
             history.add_former(&former);
         }
     }
-    while service.is_by_name
+    while !service.names.is_empty()
         && history.former.len() < FORMER_MAX
-        && let Some(former) = former_check(reading, &history, period).await
+        && let Some(former) = former_check(reading, service, &history, period).await
     {
         history.add_former(&recall(reading, source, &former, period).await);
     }
@@ -109,6 +112,7 @@ async fn recall_by_name(
 /// ends and the middle of a gap are read.
 async fn former_check(
     reading: &Reading,
+    service: &Service,
     history: &CheckHistory,
     period: &Range<Wall>,
 ) -> Option<ServiceCheck> {
@@ -130,7 +134,7 @@ async fn former_check(
                 let Record::Row(row) = record else { continue };
                 let others = row.samples.iter().filter(|(name, _)| !known.contains(name));
                 let mut checks = others.filter_map(|(name, _)| check_path::of_target(name));
-                if let Some(former) = checks.find(|check| check.name() == history.check.name()) {
+                if let Some(former) = checks.find(|check| service.was(check)) {
                     return Some(former);
                 }
             }

@@ -40,7 +40,7 @@ pub(crate) struct Paths {
     pub(crate) chosen: Vec<Path>,
     /// From those that only did so at their start and during faults.
     pub(crate) others: Vec<Path>,
-    /// The checks of the same name that it had before.
+    /// The other forms under which it was measured.
     pub(crate) former: Vec<ServiceCheck>,
 }
 
@@ -59,10 +59,12 @@ pub(crate) fn all_targets() -> Vec<String> {
 
 /// Selects the targets of one service, and perhaps some more.
 fn targets_of(service: &Service) -> Vec<String> {
-    let check = &service.check;
-    let names = [target_name(check), server_name(check)].into_iter().chain(look_up_name(check));
-    let former = check.name().filter(|_| service.is_by_name).map(|name| format!("*name={name}"));
-    names.map(|name| name.to_string()).chain(former).collect()
+    let mut targets = Vec::from_iter(service.names.iter().map(|name| format!("*name={name}")));
+    for check in service.forms.iter().filter(|form| !service.has_name_of(form)) {
+        let names = [target_name(check), server_name(check)].into_iter().chain(look_up_name(check));
+        targets.extend(names.map(|name| name.to_string()));
+    }
+    targets
 }
 
 /// Whether a target may stand for a service. That is much quicker to tell than whether it does.
@@ -133,6 +135,11 @@ impl ServicePaths {
         let present = Vec::from_iter(snapshot.checks().into_keys());
         let mut by_name: BTreeMap<&str, Vec<&ServiceCheck>> = BTreeMap::new();
         for check in &present {
+            for form in snapshot.check_labels.earlier_forms(check) {
+                all.entry(target_name(form)).and_modify(|known| *known = check);
+            }
+        }
+        for check in &present {
             all.entry(target_name(check)).and_modify(|known| *known = check);
             if let Some(name) = check.name() {
                 by_name.entry(name).or_default().push(check);
@@ -145,18 +152,22 @@ impl ServicePaths {
             let is_by_name = check.name().is_some() && namesakes.len() <= 1;
             let check = namesakes.first().copied().filter(|_| is_by_name).unwrap_or(check);
             let key = (check.title(), (!is_by_name).then(|| target_name(check)));
-            services.insert(key, Service { check: check.clone(), is_by_name });
+            services.insert(key, Service::new(check, is_by_name, snapshot));
         }
         services.into_values().collect()
     }
 
+    /// The other forms of a service that have measurements here.
+    pub(crate) fn former(&self, service: &Service) -> Vec<ServiceCheck> {
+        let own = target_name(&service.check);
+        let others = self.checks.iter().filter(|(target, _)| **target != own);
+        let former = others.filter(|(target, check)| service.had_target(target, check));
+        former.map(|(_, check)| check.clone()).collect()
+    }
+
     /// The paths to a service from some nodes, each of which has its time in the mesh.
     pub(crate) fn to(&self, service: &Service, nodes: &Times) -> Paths {
-        let (own, name) = (target_name(&service.check), service.check.name());
-        let former = self.checks.iter().filter(|(target, check)| {
-            service.is_by_name && check.name() == name && **target != own
-        });
-        let former = Vec::from_iter(former.map(|(_, check)| check.clone()));
+        let former = self.former(service);
         let mut all: BTreeMap<&NodeName, [Series; 3]> = BTreeMap::new();
         for check in [&service.check].into_iter().chain(&former) {
             let targets = [Some(target_name(check)), Some(server_name(check)), look_up_name(check)];

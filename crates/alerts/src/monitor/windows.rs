@@ -8,7 +8,7 @@ use std::time::Duration;
 use canary_core::{Now, Time, Wall, stable_hash};
 use canary_history::when::Recurrence;
 use canary_insight::clock::later;
-use canary_insight::silences::Silence;
+use canary_insight::silences::{Schedule, Silence};
 
 /// Who has set a window, as far as a silence says.
 const AUTHOR: &str = "the mesh file";
@@ -33,21 +33,26 @@ pub struct Window {
 }
 
 impl Window {
+    fn is_same(&self, other: &Self) -> bool {
+        (&self.covers, &self.starts, self.length) == (&other.covers, &other.starts, other.length)
+    }
+
     /// The occurrence that's under way, or else the next one.
     fn occurrence(&self, now: Now) -> Option<Silence> {
         let start = self.starts.next_after(now.wall.back(self.length))?;
         let Self { covers, reason, length, .. } = self;
         // Bots of all releases must find the same id.
         let text = format!("{} {} {}", start.unix_millis(), length.as_secs(), covers.join(" "));
+        let applied_at = self.applied_at.min(now.wall);
         Some(Silence {
             id: stable_hash(text.bytes()) as u32,
             covers: covers.clone(),
             reason: reason.clone(),
             by: AUTHOR.to_owned(),
-            from: time_of(start.max(self.applied_at.min(now.wall)), now),
+            from: time_of(start.max(applied_at), now),
             until: time_of(later(start, *length), now),
             ended: None,
-            every: Some(self.every.clone()),
+            every: Some(Schedule { text: self.every.clone(), applied_at }),
         })
     }
 }
@@ -59,11 +64,21 @@ fn time_of(at: Wall, now: Now) -> Time {
 /// A bot's windows, each with its current or next occurrence.
 #[derive(Debug, Default)]
 pub(super) struct Windows {
-    pub(super) configured: Vec<Window>,
+    configured: Vec<Window>,
     occurrences: Vec<Silence>,
 }
 
 impl Windows {
+    /// A window that a new file doesn't change stays planned from the earlier one.
+    pub(super) fn replace(&mut self, mut windows: Vec<Window>) {
+        for window in &mut windows {
+            if let Some(before) = self.configured.iter().find(|before| before.is_same(window)) {
+                window.applied_at = window.applied_at.min(before.applied_at);
+            }
+        }
+        self.configured = windows;
+    }
+
     /// `now` uses the majority's clock, so that a bot with a wrong one doesn't page.
     pub(super) fn update(&mut self, now: Now) {
         let before = std::mem::take(&mut self.occurrences);

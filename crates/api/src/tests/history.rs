@@ -391,7 +391,7 @@ async fn a_wrong_request_about_the_past_is_refused_with_the_remedy() {
         ("events?from=22:50", 400, "yesterday 22:50"),
         ("history?source=duck&target=owl&from=-90d", 400, "31 days"),
         ("history?source=duck&target=owl&from=22:05&to=22:00", 400, "swap the two"),
-        ("report?source=zone=north", 404, "no node had the label"),
+        ("report?source=zone=north", 404, "no node or check had the label"),
         ("report?source=duck&target=duck", 400, "same node"),
         ("report?month=yesterday", 400, "is not a valid month"),
         ("report?month=2023-11&to=now", 400, "either a month"),

@@ -1,5 +1,7 @@
 //! The past of a service: its names, its incidents and its silences. Times are minutes before now.
 
+mod edits;
+
 use std::ops::Range;
 
 use canary_core::check_path::target_name;

@@ -10,7 +10,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use canary_core::check_path::{look_up_name, round_trips, server_name, target_name};
-use canary_core::{NodeName, ServiceCheck, Wall};
+use canary_core::{Kept, NodeName, ServiceCheck, Wall};
 
 use super::breaks::{self, PAUSE_MARGIN};
 use super::counts::Noticeable;
@@ -143,7 +143,11 @@ impl CheckHistory {
     }
 }
 
-/// Says that the record of a check includes that of a `former` one with the same name.
+/// Says that the record of a check includes that of a `former` one.
 pub fn former_address(check: &ServiceCheck, former: &ServiceCheck) -> String {
+    if Kept::between(former, check) == Some(Kept::Target) {
+        let (title, former) = (check.title(), former.title());
+        return format!("This includes the time when {title} was called {former}.");
+    }
     format!("This includes the time when {} pointed to {}.", check.title(), former.without_name())
 }

@@ -1,5 +1,7 @@
 //! Times that come back daily, weekly or monthly, such as `Sunday 02:00 Europe/Berlin`.
 
+mod weekdays;
+
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -8,6 +10,7 @@ use jiff::civil::{Date, Time, Weekday};
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp, ToSpan as _};
 
+use self::weekdays::Weekdays;
 use super::read::{named_zone, time_of_day, weekday};
 use super::written::DAY;
 
@@ -29,6 +32,7 @@ pub struct Recurrence {
 enum Days {
     All,
     Weekly(Weekday),
+    Listed(Weekdays),
     OfMonth(i8),
     LastOfMonth,
     /// Such as the second Tuesday. The last one is -1.
@@ -40,8 +44,9 @@ enum Days {
 pub enum RecurrenceError {
     /// It has another form.
     #[error(
-        "write it like \"day 02:00\", \"Sunday 02:00\", \"15th 02:00\", \"second Tuesday 02:00\" \
-         or \"last day 02:00\", followed by a time zone such as Europe/Berlin"
+        "write it like \"day 02:00\", \"Sunday 02:00\", \"Mon-Fri 02:00\", \"15th 02:00\", \
+         \"second Tuesday 02:00\" or \"last day 02:00\", followed by a time zone such as \
+         Europe/Berlin"
     )]
     Form,
     /// An abbreviation such as CET stands for one offset, and wouldn't follow daylight saving time.
@@ -68,14 +73,15 @@ impl FromStr for Recurrence {
             }
             _ => return Err(RecurrenceError::Zone),
         };
-        let days = match Days::read(&words[..at]).ok_or(RecurrenceError::Form)? {
+        let days = Days::read(&words[..at]).or(Weekdays::read(&words[..at]).map(Days::Listed));
+        let days = match days.ok_or(RecurrenceError::Form)? {
             Days::OfMonth(day) if day > DAY_OF_MONTH_MAX => {
                 return Err(RecurrenceError::DayOfMonth);
             }
             days => days,
         };
         // "weekly 02:00" names no day, and mustn't become daily.
-        let is_weekly = matches!(days, Days::Weekly(_));
+        let is_weekly = matches!(days, Days::Weekly(_) | Days::Listed(_));
         let is_monthly = !is_weekly && days != Days::All;
         let says = text.split_whitespace();
         if says.clone().any(|word| word == "weekly") && !is_weekly
@@ -100,11 +106,18 @@ impl Recurrence {
         Some(Wall::from_unix_millis(next.as_millisecond().try_into().ok()?))
     }
 
-    /// The shortest time from one to the next, apart from daylight saving time.
-    pub fn period(&self) -> Duration {
+    /// Whether it has a list or a range of weekdays.
+    pub fn lists_weekdays(&self) -> bool {
+        matches!(self.days, Days::Listed(_))
+    }
+
+    /// The longest time from one to the next that every week or month has, apart from daylight
+    /// saving time.
+    pub fn gap_max(&self) -> Duration {
         let days = match self.days {
             Days::All => 1,
             Days::Weekly(_) => 7,
+            Days::Listed(weekdays) => weekdays.gap_max(),
             Days::OfMonth(_) | Days::LastOfMonth | Days::WeekdayOfMonth(..) => 28,
         };
         Duration::from_secs(days * 24 * 3600)
@@ -124,7 +137,7 @@ impl Days {
                 let nth = ordinal(number).filter(|nth| *nth <= ORDINALS.len() as i8)?;
                 Self::WeekdayOfMonth(nth, weekday(name)?)
             }
-            [word] => match weekday(word.strip_suffix("days").unwrap_or(word)) {
+            [word] => match weekdays::read_one(word) {
                 Some(day) => Self::Weekly(day),
                 None => Self::OfMonth(ordinal(word)?),
             },
@@ -136,6 +149,7 @@ impl Days {
         match self {
             Self::All => true,
             Self::Weekly(weekday) => date.weekday() == weekday,
+            Self::Listed(weekdays) => weekdays.include(date.weekday()),
             Self::OfMonth(day) => date.day() == day,
             Self::LastOfMonth => date == date.last_of_month(),
             Self::WeekdayOfMonth(nth, weekday) => {
@@ -178,6 +192,11 @@ mod tests {
             ("Sun 02:30 Europe/Berlin", "2027-10-31T00:30", "2027-11-07T01:30"),
             ("Monday 22:00 America/New_York", "2027-01-12T02:00", "2027-01-12T03:00"),
             ("weekly on Sunday 02:00", "2027-01-08T00:00", "2027-01-10T02:00"),
+            ("Saturday, Sunday 02:00", "2027-01-09T02:00", "2027-01-10T02:00"),
+            ("Saturdays and Sundays at 02:00", "2027-01-10T02:00", "2027-01-16T02:00"),
+            ("Mon-Fri 22:00 Europe/Berlin", "2027-01-08T21:00", "2027-01-11T21:00"),
+            ("weekly Friday to Monday 02:00", "2027-01-10T02:00", "2027-01-11T02:00"),
+            ("Mon - Tue, Thu 02:00", "2027-01-12T02:00", "2027-01-14T02:00"),
             ("15th 02:00", "2027-01-16T00:00", "2027-02-15T02:00"),
             ("the 1st of the month at 02:00", "2027-12-02T00:00", "2028-01-01T02:00"),
             ("last day 23:00", "2028-02-01T00:00", "2028-02-29T23:00"),
@@ -190,11 +209,24 @@ mod tests {
     }
 
     #[test]
+    fn the_longest_gap_limits_a_window_so_that_its_days_may_adjoin() {
+        for (text, days) in [("Sat, Sun", 6), ("Mon-Fri", 3), ("Mon-Sun", 1), ("Tue, Tue", 7)] {
+            let recurrence: Recurrence = format!("{text} 00:00").parse().unwrap();
+            assert_eq!(recurrence.gap_max(), Duration::from_secs(days * 24 * 3600), "{text}");
+        }
+    }
+
+    #[test]
     fn a_schedule_that_would_surprise_people_is_refused() {
         for (text, expected) in [
             ("Sunday", RecurrenceError::Form),
             ("Sunday 24:00", RecurrenceError::Form),
-            ("Saturday Sunday 02:00", RecurrenceError::Form),
+            ("Mon- 02:00", RecurrenceError::Form),
+            ("Mon-Mon 02:00", RecurrenceError::Form),
+            ("Mon-Wed-Fri 02:00", RecurrenceError::Form),
+            ("Monday, 15th 02:00", RecurrenceError::Form),
+            ("first Saturday, Sunday 02:00", RecurrenceError::Form),
+            ("monthly on Sat, Sun 02:00", RecurrenceError::Form),
             ("5th Monday 02:00", RecurrenceError::Form),
             ("weekly 02:00", RecurrenceError::Form),
             ("weekly on the 2nd at 02:00", RecurrenceError::Form),

@@ -62,7 +62,16 @@ pub struct Silence {
     pub ended: Option<(Time, String)>,
     /// The schedule, if this is one occurrence of a maintenance window. Each bot works those out
     /// for itself, so only their ends are packed.
-    pub every: Option<String>,
+    pub every: Option<Schedule>,
+}
+
+/// How a maintenance window was planned.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Schedule {
+    /// When it starts, as people wrote it.
+    pub text: String,
+    /// When the mesh file with the window was applied.
+    pub applied_at: Wall,
 }
 
 impl Silence {

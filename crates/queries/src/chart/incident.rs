@@ -47,7 +47,7 @@ pub async fn draw(reading: Reading, episode: &Episode, wanted: Option<&Service>)
     let Some(check) = check_of(episode, wanted) else {
         return of_paths(drawing, episode, period, metrics).await;
     };
-    let service = Service { check: check.clone(), is_by_name: false };
+    let service = Service::new(check, false, &snapshot);
     // One node's fault wouldn't show in the line of its zone.
     let hosts = episode.affected.hosts.as_ref().filter(|hosts| hosts.len() == 1);
     drawing.add_service(&service, hosts.and_then(|hosts| hosts.first().cloned())).await;

@@ -79,7 +79,7 @@ impl Silence {
             until: wall(silence.ended.as_ref().map_or(silence.until, |(at, _)| *at)),
             state: SilenceState::of(silence, now.time).as_str().to_owned(),
             ended_by: silence.ended.as_ref().map(|(_, by)| by.clone()),
-            every: silence.every.clone(),
+            every: silence.every.as_ref().map(|schedule| schedule.text.clone()),
         }
     }
 

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use canary_core::check_path::has_path;
 use canary_core::{NodeName, Snapshot};
 use canary_history::{Quality, Selection, Spans, Times, cell};
 
@@ -10,6 +9,7 @@ use crate::error::QueryError;
 use crate::nodes::unknown;
 use crate::reading::Reading;
 use crate::service_name::Service;
+use crate::stored::check_labels::LabelHolders;
 use crate::stored::layout::Layout;
 
 /// The name of a side that has no limit.
@@ -55,7 +55,7 @@ impl Side {
         let name = &self.name;
         match self.nodes.first() {
             None if self.is_label => Err(QueryError::NotFound(format!(
-                "no node had the label {name:?} in this period, and no check has it; \
+                "no node or check had the label {name:?} in this period; \
                  canary-bot nodes and canary-bot config show list the labels"
             ))),
             Some(node) if name == ALL || has_past(reading, node, layout).await => Ok(()),
@@ -69,8 +69,8 @@ pub(super) enum Services {
     None,
     /// The whole report is about this one.
     One(Service),
-    /// Those that have a label, and that label.
-    Labelled(String, Vec<Service>),
+    /// A label, and the checks that had it.
+    Labelled(String, LabelHolders),
     /// All that its nodes measured in the period.
     All,
 }
@@ -92,6 +92,7 @@ impl Scope {
     ) -> Result<Self, QueryError> {
         let [one, other] = names.each_ref().map(Option::as_deref);
         let sides = [one, other].map(|name| Side::of(name, layout));
+        let period = canary_history::period(layout.period.start, layout.period.end);
         for (name, hosts, side) in [(other, one, 1), (one, other, 0)] {
             let (Some(name), hosts) = (name, Side::of(hosts, layout)) else { continue };
             if name == ALL_SERVICES {
@@ -100,7 +101,7 @@ impl Scope {
             if let Some(service) = Service::called(name, &hosts.nodes, snapshot)? {
                 return Ok(Self { sides: None, services: Services::One(service), hosts });
             }
-            let labelled = labelled(name, snapshot);
+            let labelled = layout.check_labels.holders(name, &period);
             if !labelled.is_empty() {
                 let has_nodes = !sides[side].nodes.is_empty();
                 let services = Services::Labelled(name.to_owned(), labelled);
@@ -110,18 +111,6 @@ impl Scope {
         let services = if one.and(other).is_some() { Services::None } else { Services::All };
         Ok(Self { sides: Some(sides), services, hosts: Side::of(one.or(other), layout) })
     }
-}
-
-fn labelled(label: &str, snapshot: &Snapshot) -> Vec<Service> {
-    let labels = &snapshot.check_labels;
-    let mut services = Vec::new();
-    for check in labels.checks().filter(|of| has_path(of) && labels.has_label(label, of)) {
-        services.push(Service { check: check.clone(), is_by_name: check.name().is_some() });
-    }
-    services.sort_by(|one, other| one.check.title().cmp(other.check.title()));
-    // A check may also be in this bot's own settings, in another form.
-    services.dedup_by(|one, other| one.was(&other.check));
-    services
 }
 
 pub(super) fn quality_of(sides: &[Side; 2], layout: &Layout) -> Quality {

@@ -89,36 +89,38 @@ impl Measured {
     }
 }
 
-/// `episodes` are those about the service.
+/// `episodes` are those about the service. Only the `counted` part of the period is reported.
 pub(super) fn make(
     measured: Measured,
     hosts: &Side,
-    (check, mut episodes): (&ServiceCheck, Vec<&Episode>),
+    (service, mut episodes): (&Service, Vec<&Episode>),
+    counted: &Spans,
     past: &Past,
     snapshot: &Snapshot,
 ) -> NetworkReport {
     let Measured { paths, former, measurers, origins } = measured;
-    let period = &past.period();
+    let (check, period) = (&service.check, &past.period());
+    episodes.retain(|episode| counted.periods().any(|of| episode.overlaps((of.start, of.end))));
     episodes.retain(|Episode { affected: AffectedChecks { hosts: affected, .. }, .. }| {
         let mut nodes = measurers.iter().chain(&hosts.nodes);
         affected.as_ref().is_none_or(|affected| nodes.any(|node| affected.contains(node)))
     });
     let sources = paths.iter().map(|path| path.source.clone()).collect();
-    let checks = [vec![check.clone()], former].concat();
+    let checks = [service.forms.clone(), former].concat();
     let planned = planned(&past.silences, &sources, &checks, &episodes, &past.layout, snapshot);
     let (quality, bars) =
-        sum_up(check, &paths, period, &bars::of_service(period, &past.calendar), planned);
+        sum_up(check, &paths, period, counted, &bars::of_service(period, &past.calendar), planned);
     let figures = quality.figures();
     let counts @ Counts { attempts, failures, losses, lost: [unanswered, _] } = figures.ways[0];
     let lost_packets = losses + unanswered;
     // The nodes take turns, so only the time that none has measured is missing.
-    let lacking = quality.measured().gaps(period);
+    let lacking = quality.measured().gaps(period).and(counted);
     let mut report = NetworkReport {
         source: hosts.name.clone(),
         target: check.title().to_owned(),
         check: Some(check.to_string()),
         counting: COUNTING.to_owned(),
-        measured_ratio: 1.0 - lacking.length().div_duration_f64(period.end.since(period.start)),
+        measured_ratio: 1.0 - lacking.length().div_duration_f64(counted.length()),
         missing: past.missing(&lacking),
         look_up: time_of(paths.iter().map(|path| &path.look_up)),
         server: time_of(paths.iter().map(|path| &path.server)),
@@ -151,12 +153,13 @@ fn sum_up(
     check: &ServiceCheck,
     paths: &[Path],
     period: &Range<Wall>,
+    counted: &Spans,
     parts: &[Cell],
     planned: Planned,
 ) -> (Quality, Vec<ReportBar>) {
     let (whole, target) = (Spans::from_iter([period.clone()]), target_name(check));
     let sources = paths.iter().map(|path| (path.source.clone(), whole.clone())).collect();
-    let sides = [sources, Times::from([(target.clone(), whole)])];
+    let sides = [sources, Times::from([(target.clone(), counted.clone())])];
     let mut quality = Quality::new(sides, period.clone(), Needs::default()).with_planned(planned);
     let mut rest = Vec::new();
     for Path { source, network, .. } in paths {

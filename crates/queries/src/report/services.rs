@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use canary_core::NodeName;
-use canary_core::check_path::target_name;
-use canary_history::{Figures, Selection, cell};
+use canary_core::check_path::{has_path, target_name};
+use canary_core::{NodeName, Snapshot};
+use canary_history::{Figures, Selection, Spans, cell};
 use futures_util::{StreamExt as _, stream};
 
 use super::Progress;
@@ -15,6 +15,7 @@ use crate::json::{NetworkReport, ReportProgress};
 use crate::reading::Reading;
 use crate::service_name::Service;
 use crate::service_paths::{AT_ONCE, ServicePaths, all_targets};
+use crate::stored::check_labels::LabelHolders;
 use crate::stored::episodes::Episode;
 
 /// The incidents of each check, by their positions.
@@ -40,11 +41,11 @@ impl<'a> ByCheck<'a> {
     }
 
     fn of(&self, service: &Service) -> Vec<&'a Episode> {
-        let positions = match service.check.name().filter(|_| service.is_by_name) {
-            Some(name) => self.by_name.get(name),
-            None => self.by_target.get(&target_name(&service.check)),
-        };
-        positions.into_iter().flatten().map(|position| &self.episodes[*position]).collect()
+        let by_name = service.names.iter().filter_map(|name| self.by_name.get(name.as_str()));
+        let by_target = service.targets.iter().filter_map(|target| self.by_target.get(target));
+        let positions = BTreeSet::from_iter(by_name.chain(by_target).flatten());
+        let episodes = positions.into_iter().map(|position| &self.episodes[*position]);
+        episodes.filter(|of| of.affected.checks.iter().any(|check| service.was(check))).collect()
     }
 }
 
@@ -74,7 +75,10 @@ pub(super) async fn complete(
     let (name, all) = match services {
         Services::None => (ALL_SERVICES, &[][..]),
         Services::One(service) => (ALL_SERVICES, std::slice::from_ref(service)),
-        Services::Labelled(label, services) => (label.as_str(), services.as_slice()),
+        Services::Labelled(label, holders) => {
+            found = labelled(holders, &paths, past, &snapshot);
+            (label.as_str(), found.as_slice())
+        }
         Services::All => {
             found = paths.services(&past.episodes, &snapshot);
             (ALL_SERVICES, found.as_slice())
@@ -86,8 +90,13 @@ pub(super) async fn complete(
             Some(host) => Measured::of_host(reading, host, service, past).await,
             None => Measured::among(&paths, hosts, service),
         };
-        let about = (&service.check, episodes.of(service));
-        reports.push(service_check::make(measured, hosts, about, past, &snapshot));
+        let counted = match services {
+            Services::Labelled(_, holders) => time_with_label(holders, service, &paths),
+            _ => None,
+        };
+        let counted = counted.unwrap_or_else(|| Spans::from_iter([past.period()]));
+        let about = (service, episodes.of(service));
+        reports.push(service_check::make(measured, hosts, about, &counted, past, &snapshot));
     }
     match services {
         Services::One(_) => return reports.remove(0),
@@ -104,6 +113,33 @@ pub(super) async fn complete(
         }
     }
     NetworkReport { services: reports, ..report }
+}
+
+/// The services that had a label, including those that have since been removed.
+fn labelled(
+    holders: &LabelHolders,
+    paths: &ServicePaths,
+    past: &Past,
+    snapshot: &Snapshot,
+) -> Vec<Service> {
+    let mut services = Vec::new();
+    for check in snapshot.check_labels.checks().filter(|check| has_path(check)) {
+        services.push(Service::new(check, check.name().is_some(), snapshot));
+    }
+    services.extend(paths.services(&past.episodes, snapshot));
+    services.sort_by(|one, other| one.check.title().cmp(other.check.title()));
+    // A check may also be in this bot's own settings, in another form.
+    services.dedup_by(|one, other| other.was(&one.check));
+    services.retain(|service| time_with_label(holders, service, paths).is_some());
+    services
+}
+
+fn time_with_label(
+    holders: &LabelHolders,
+    service: &Service,
+    paths: &ServicePaths,
+) -> Option<Spans> {
+    holders.time_of(&[service.forms.clone(), paths.former(service)].concat())
 }
 
 impl NetworkReport {

@@ -10,7 +10,7 @@ use canary_insight::Id;
 use canary_insight::clock::apart;
 
 use super::episodes::{Episode, measured, state_of};
-use super::layout;
+use super::{check_labels, coverage, layout};
 use crate::PeerMark;
 use crate::convert::event::EventType;
 use crate::json::Event;
@@ -128,7 +128,7 @@ pub fn missing_events(own: &[Record], theirs: Vec<Record>) -> Vec<Record> {
             Ok(Event { kind, node: Some(node), .. }) if kind.starts_with("node_") => (kind, node),
             Ok(Event { kind, r#break: Some(found), .. }) => (kind, found.location.nodes.join(" ")),
             Ok(_) => return None,
-            Err(_) if layout::is_note(text) => (String::new(), text.clone()),
+            Err(_) if is_about_settings(text) => (String::new(), text.clone()),
             Err(_) => (String::new(), state_of(stored)?.id),
         };
         Some((subject, *at))
@@ -141,4 +141,8 @@ pub fn missing_events(own: &[Record], theirs: Vec<Record>) -> Vec<Record> {
         })
     };
     theirs.into_iter().filter(is_missing).collect()
+}
+
+fn is_about_settings(note: &str) -> bool {
+    layout::is_note(note) || check_labels::is_note(note) || coverage::is_note(note)
 }

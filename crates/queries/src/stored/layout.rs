@@ -12,6 +12,7 @@ use canary_history::{
 };
 use serde::{Deserialize, Serialize};
 
+use super::check_labels::PastLabels;
 use super::episodes::events;
 use crate::reading::Reading;
 
@@ -144,6 +145,7 @@ pub struct Layout {
     /// The records of each node, by the time from which they hold.
     records: BTreeMap<NodeName, BTreeMap<Wall, Arc<Node>>>,
     rules: BTreeMap<Wall, Rules>,
+    pub(crate) check_labels: PastLabels,
     /// It has the fields of a record that are not stored.
     me: Arc<Node>,
 }
@@ -160,6 +162,7 @@ impl Layout {
             members: known.map(|node| (node.name.clone(), whole.clone())).collect(),
             records: records.collect(),
             rules: [(PRESENT, Rules::clone(&snapshot.rules))].into(),
+            check_labels: PastLabels::new(&[], snapshot),
             me: Arc::clone(&snapshot.me),
         }
     }
@@ -173,7 +176,9 @@ impl Layout {
 
     /// The same from events of this bot that begin more than a day before the period.
     pub(crate) async fn of(reading: &Reading, records: &[Record], period: Range<Wall>) -> Self {
-        let mut layout = Self::present(&reading.source.snapshot(), period);
+        let snapshot = reading.source.snapshot();
+        let mut layout = Self::present(&snapshot, period);
+        layout.check_labels = PastLabels::new(records, &snapshot);
         let mut notes: Vec<_> = events(records).filter(|event| is_note(&event.text)).collect();
         notes.sort_by_key(|note| note.at);
         let mut lists = Vec::new();

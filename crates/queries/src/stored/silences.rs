@@ -6,20 +6,22 @@ use std::ops::Range;
 use canary_core::check_path::target_name;
 use canary_core::{NodeName, Record, ServiceCheck, Snapshot, Wall};
 use canary_history::{Maintenance, Outage, Planned, Spans};
-use canary_insight::silences::{covers_node, covers_service, severity};
+use canary_insight::silences::{EVERYTHING, covers_node, covers_service, severity};
 use canary_insight::{Impairment, Kind};
 
+use super::coverage::Coverage;
 use super::episodes::{Episode, events, fails_probes, parse_all};
 use super::layout::Layout;
 use crate::json::{Event, Silence, parse_time};
 
 /// A recorded silence.
 pub struct PastSilence {
-    pub(crate) covers: Vec<String>,
+    covers: Vec<String>,
     /// The entries that a person named. Only their downtime can be planned maintenance.
     planned: Vec<String>,
     pub(crate) reason: String,
     pub(crate) whole: Maintenance,
+    coverage: Coverage,
 }
 
 impl PastSilence {
@@ -33,7 +35,7 @@ impl PastSilence {
                 planned.push(entry.to_owned());
             }
         }
-        Self { covers, planned, reason: silence.reason, whole }
+        Self { covers, planned, reason: silence.reason, whole, coverage: Coverage::default() }
     }
 
     /// Those that apply in a period.
@@ -53,6 +55,12 @@ impl PastSilence {
             known.set_at = known.set_at.min(at);
             known.time = known.time.within(&(period.start..until.min(period.end))).collect();
         }
+        for (id, coverage) in Coverage::all(records) {
+            let Some(silence) = all.get_mut(&id) else { continue };
+            let set_at = &mut silence.whole.set_at;
+            *set_at = coverage.planned_at.map_or(*set_at, |at| at.min(*set_at));
+            silence.coverage = coverage;
+        }
         all.into_values().filter(|silence| !silence.whole.time.is_empty()).collect()
     }
 
@@ -70,6 +78,29 @@ impl PastSilence {
     pub(crate) fn plans_downtime_of(&self, node: &Record) -> bool {
         self.planned.iter().any(|entry| covers_node(entry, node))
     }
+
+    /// Whether it applied to the check with these forms, as planned maintenance or not.
+    pub(crate) fn covers_check(&self, forms: &[ServiceCheck], snapshot: &Snapshot) -> bool {
+        let mut unplanned = self.covers.clone();
+        unplanned.retain(|entry| !self.planned.contains(entry));
+        self.covers.iter().any(|entry| entry == EVERYTHING)
+            || self.maintenance_of(forms, snapshot).is_some()
+            || !unplanned.is_empty()
+                && forms.iter().any(|form| covers_service(&unplanned, form, snapshot))
+    }
+
+    /// The part of it that was planned for such a check. If the check only came under it later, it
+    /// counts as set from then.
+    fn maintenance_of(&self, forms: &[ServiceCheck], snapshot: &Snapshot) -> Option<Maintenance> {
+        // 0.6.0 didn't record what a silence covered.
+        let Some(covered) = self.coverage.time_of(forms) else {
+            let is_covered = forms.iter().any(|form| covers_service(&self.planned, form, snapshot));
+            return is_covered.then(|| self.whole.clone());
+        };
+        let set_at = self.whole.set_at.max(covered.periods().next()?.start);
+        let time = self.whole.time.and(&covered);
+        (!time.is_empty()).then_some(Maintenance { set_at, time })
+    }
 }
 
 /// The silences of some nodes, in the period of the layout. For a service, `checks` are its present
@@ -86,11 +117,11 @@ pub fn planned(
     let mut covered: BTreeMap<NodeName, Vec<Maintenance>> = BTreeMap::new();
     for silence @ PastSilence { whole, .. } in silences {
         let all = nodes.iter().map(|node| (node.clone(), whole.time.clone())).collect();
-        let mut times = layout.passing(&all, |node| silence.plans_downtime_of(node));
-        if checks.iter().any(|check| covers_service(&silence.planned, check, snapshot)) {
-            times.extend(service.clone().map(|name| (name, whole.time.clone())));
+        if let Some(name) = &service {
+            let own = silence.maintenance_of(checks, snapshot);
+            covered.entry(name.clone()).or_default().extend(own);
         }
-        for (name, time) in times {
+        for (name, time) in layout.passing(&all, |node| silence.plans_downtime_of(node)) {
             covered.entry(name).or_default().push(Maintenance { set_at: whole.set_at, time });
         }
     }

@@ -70,6 +70,26 @@ fn a_new_window_does_not_reach_into_the_past() {
 }
 
 #[test]
+fn a_window_stays_planned_from_its_first_file_until_it_is_edited() {
+    let mut mesh = Mesh::start("a1 a2", Bots::with_chat());
+    let first = mesh.world.wall();
+    for (covers, is_planned_from_first) in [("a1", true), ("a1", true), ("a2", false)] {
+        let window = Window {
+            covers: vec![covers.to_owned()],
+            reason: "closed".to_owned(),
+            starts: "Sat, Sun 00:00".parse().unwrap(),
+            every: "Sat, Sun 00:00".to_owned(),
+            length: Duration::from_secs(24 * 3600),
+            applied_at: mesh.world.wall(),
+        };
+        mesh.bots.monitor(HostId(0)).unwrap().set_windows(vec![window]);
+        mesh.pass(10);
+        let next = mesh.bots.monitor(HostId(0)).unwrap().silences().remove(0);
+        assert_eq!(next.every.unwrap().applied_at == first, is_planned_from_first, "{covers}");
+    }
+}
+
+#[test]
 fn ending_an_occurrence_on_one_bot_ends_it_on_all() {
     let mut mesh = before_window();
     mesh.pass(125);
