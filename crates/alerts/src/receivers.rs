@@ -16,6 +16,7 @@ use crate::ledger::receiver_list::ReceiverList;
 use crate::ledger::sent_alerts;
 use crate::mesh_id::{self, Agreement};
 use crate::published::Published;
+use crate::round::others::OtherReceivers;
 use crate::types::filter::ReceiverKind;
 use crate::types::slot::{RECEIVERS_MAX, Slot};
 
@@ -46,6 +47,8 @@ pub struct ReleasedAlerts {
 pub(crate) struct Alerts {
     /// In the order of the row: those of the settings, and then the removed ones.
     pub(crate) outboxes: Vec<Outbox>,
+    /// The receivers in the settings.
+    configured: Vec<Receiver>,
     next_number: usize,
     down: Down,
     list: ReceiverList,
@@ -73,27 +76,29 @@ impl Alerts {
         let receivers = &receivers[..receivers.len().min(RECEIVERS_MAX)];
         let layout = self.layout();
         let mut before = std::mem::take(&mut self.outboxes);
-        let mut kept = Vec::from_iter(receivers.iter().map(|_| None));
-        // A secret that has moved keeps its identity, and one that has changed keeps its file.
-        for id_of in [|of: &Receiver| of.identity, |of: &Receiver| of.file_id] {
-            for (receiver, outbox) in receivers.iter().zip(&mut kept).filter(|of| of.1.is_none()) {
-                let position = before.iter().position(|of| id_of(&of.receiver) == id_of(receiver));
-                *outbox = position.map(|position| before.remove(position));
-            }
+        let mut kept = Vec::new();
+        for receiver in receivers {
+            let position = before.iter().position(|of| of.receiver.identity == receiver.identity);
+            kept.push(position.map(|position| before.remove(position)));
         }
         for (receiver, kept) in receivers.iter().zip(kept) {
+            let is_new = kept.as_ref().is_none_or(Outbox::is_removed);
             let mut outbox = kept.unwrap_or_else(|| {
                 self.next_number += 1;
                 Outbox::new(self.next_number - 1, receiver.clone())
             });
             outbox.update(receiver.clone());
+            if is_new && let Some(old) = old_form(receiver, &mut before) {
+                outbox.scheduler.inherit(&mut old.scheduler);
+            }
             self.outboxes.push(outbox);
         }
         let numbers = self.outboxes.iter().map(|outbox| outbox.number).collect();
-        before.retain(|removed| !removed.is_finished());
+        self.configured = receivers.to_vec();
+        before.retain(|removed| !removed.is_finished(receivers));
         before.sort_by_key(|removed| removed.receiver.identity);
         self.outboxes.extend(before.into_iter().take(RECEIVERS_MAX - receivers.len()));
-        self.arrange(receivers.len(), &layout, outputs);
+        self.arrange(&layout, outputs);
         numbers
     }
 
@@ -104,10 +109,10 @@ impl Alerts {
     /// Forgets the removed receivers whose alerts have ended.
     fn forget_finished(&mut self, outputs: &mut Vec<Output>) {
         let layout = self.layout();
-        self.outboxes.retain(|outbox| !outbox.is_removed() || !outbox.is_finished());
+        self.outboxes
+            .retain(|outbox| !outbox.is_removed() || !outbox.is_finished(&self.configured));
         if self.outboxes.len() < layout.len() {
-            let configured = self.outboxes.iter().filter(|outbox| !outbox.is_removed()).count();
-            self.arrange(configured, &layout, outputs);
+            self.arrange(&layout, outputs);
         }
     }
 
@@ -116,9 +121,16 @@ impl Alerts {
         self.outboxes.iter().map(|outbox| (outbox.receiver.id, outbox.receiver.identity)).collect()
     }
 
-    /// Gives each receiver its slot. The first ones are `configured`, and the rest were removed.
-    fn arrange(&mut self, configured: usize, before: &[(u64, u64)], outputs: &mut Vec<Output>) {
-        let (ids, identities): (Vec<_>, Vec<_>) = self.layout().into_iter().unzip();
+    /// Gives each receiver its slot. The first ones are configured, and the rest were removed.
+    fn arrange(&mut self, before: &[(u64, u64)], outputs: &mut Vec<Output>) {
+        let configured = self.configured.len();
+        let (mut ids, identities): (Vec<_>, Vec<_>) = self.layout().into_iter().unzip();
+        for position in configured..ids.len() {
+            // Two forms with one URL swap places if the edit is undone, and that's another list.
+            if ids[..configured].contains(&ids[position]) {
+                ids[position] = identities[position];
+            }
+        }
         for (position, outbox) in self.outboxes.iter_mut().enumerate() {
             let Receiver { id, identity, .. } = outbox.receiver;
             // Several PagerDuty services can share one URL.
@@ -163,7 +175,7 @@ impl Alerts {
     }
 
     pub(crate) fn ledger_files(&self) -> impl Iterator<Item = String> {
-        self.outboxes.iter().map(|outbox| outbox.receiver.ledger_file())
+        self.configured.iter().map(Receiver::ledger_file)
     }
 
     /// Returns false if the file is damaged.
@@ -196,9 +208,12 @@ impl Alerts {
     }
 
     pub(crate) fn next_request(&mut self, receiver: usize, inputs: Inputs<'_>) -> Option<Request> {
-        let outbox = self.outboxes.iter_mut().find(|outbox| outbox.number == receiver)?;
+        let position = self.outboxes.iter().position(|outbox| outbox.number == receiver)?;
+        let (earlier, rest) = self.outboxes.split_at_mut(position);
+        let (outbox, later) = rest.split_first_mut()?;
+        let others = other_receivers(&outbox.receiver, earlier.iter().chain(&*later));
         self.down.update(inputs);
-        outbox.next_request(inputs, &self.down, &self.mesh_id)
+        outbox.next_request(inputs, &self.down, &others, &self.mesh_id)
     }
 
     pub(crate) fn decisions(&self, receiver: usize) -> impl Iterator<Item = &Decision> {
@@ -279,7 +294,8 @@ impl Alerts {
     pub(crate) fn write(&mut self, now: Time, outputs: &mut Vec<Output>) {
         let Some(first) = self.outboxes.first() else { return };
         let group = first.scheduler.slot.group;
-        outputs.extend(self.outboxes.iter_mut().flat_map(Outbox::files));
+        let in_use = Vec::from_iter(self.configured.iter().flat_map(Receiver::ledger_files));
+        outputs.extend(self.outboxes.iter_mut().flat_map(|outbox| outbox.files(&in_use)));
         outputs.extend(self.ledger_entry(now));
         let list =
             sent_alerts(group, self.outboxes.iter().flat_map(|of| of.scheduler.legacy_list()));
@@ -319,4 +335,25 @@ impl Alerts {
         }
         entry
     }
+}
+
+/// The receiver among the `removed` ones that a `new` one is an edit of. The latest come first.
+fn old_form<'a>(new: &Receiver, removed: &'a mut [Outbox]) -> Option<&'a mut Outbox> {
+    let candidates = removed.iter_mut().filter(|old| new.can_succeed(&old.receiver));
+    candidates.min_by_key(|old| !new.has_name_of(&old.receiver))
+}
+
+fn other_receivers<'a>(
+    own: &Receiver,
+    outboxes: impl Iterator<Item = &'a Outbox>,
+) -> OtherReceivers<'a> {
+    let mut others = OtherReceivers::default();
+    for outbox in outboxes {
+        others.all.push(&outbox.scheduler.ledger);
+        if !outbox.is_removed() && outbox.receiver.resembles(own) {
+            others.similar.push(&outbox.scheduler.ledger);
+            others.has_successor |= outbox.receiver.has_name_of(own);
+        }
+    }
+    others
 }

@@ -1,6 +1,7 @@
 //! The inputs to one round of the scheduler.
 
 pub(crate) mod impact;
+pub(crate) mod others;
 pub(crate) mod undiagnosed;
 
 use std::slice;
@@ -11,6 +12,7 @@ use canary_insight::clock::{later, wall};
 use canary_insight::limits::RECOVERY_TIME;
 use canary_insight::{Assessment, Culprit, IncidentState};
 
+use self::others::OtherReceivers;
 use crate::down::Down;
 use crate::down::partition::Partition;
 use crate::ledger::alert::Alert;
@@ -31,6 +33,7 @@ pub(crate) struct Round<'a> {
     /// When this bot ran its first round.
     pub(crate) started: Time,
     pub(crate) peers: Peers<'a>,
+    pub(crate) others: &'a OtherReceivers<'a>,
     pub(crate) slot: Slot,
     pub(crate) filter: AlertFilter,
     pub(crate) selection: &'a Selection,

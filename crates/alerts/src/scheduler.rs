@@ -39,6 +39,7 @@ use crate::resolve::symptoms::{Match, Symptoms};
 use crate::resolve::tracker::Tracker;
 use crate::resolve::{edits, stragglers};
 use crate::round::impact::Impact;
+use crate::round::others::OtherReceivers;
 use crate::round::{Round, is_current};
 use crate::routing;
 use crate::types::component::ComponentId;
@@ -72,6 +73,8 @@ pub struct AlertScheduler {
     started: Option<Time>,
     /// The latest round in which any member had the receiver in its settings.
     configured_at: Time,
+    /// The latest round in which it was configured, or one of its alerts had to stay open.
+    needed_at: Time,
     /// The time of the latest round.
     pub(crate) now: Now,
     /// The other bots' attempts, as of the latest round.
@@ -103,6 +106,7 @@ impl AlertScheduler {
             reasons: Reasons::default(),
             started: None,
             configured_at: Time::ZERO,
+            needed_at: Time::ZERO,
             attempts: PeerAttempts::default(),
             now: Now { time: Time::ZERO, wall: canary_core::Wall::default() },
         }
@@ -127,10 +131,28 @@ impl AlertScheduler {
         (self.slot, self.filter, self.receiver_kind) = (slot, filter, receiver_kind);
     }
 
+    /// Takes over the open alerts of the receiver's old form. They keep their ids, because the
+    /// destination may be the same, and are sent again, because it may not be.
+    pub(crate) fn inherit(&mut self, old: &mut Self) {
+        for (old_key, entry) in old.ledger.entries.iter().filter(|(_, entry)| entry.alert.is_open) {
+            if self.ledger.alert(entry.alert.id).is_none() {
+                let key = self.slot.key(entry.alert.id);
+                self.trackers.extend(old.trackers.get(old_key).map(|of| (key, of.clone())));
+                self.ledger.merge(entry.alert.for_successor());
+            }
+        }
+        self.late.inherit(&mut old.late);
+    }
+
+    /// Whether the bots have stopped trying to end a removed receiver's alerts.
+    pub(crate) fn has_given_up(&self) -> bool {
+        self.now.time.since(self.needed_at) >= FAREWELL_TIMEOUT
+    }
+
     /// Whether a removed receiver has heard all that it's going to. Its last resolution has to stay
     /// in the row for a while, or other bots would send it again.
     pub(crate) fn is_finished(&self) -> bool {
-        self.now.time.since(self.configured_at) >= FAREWELL_TIMEOUT
+        self.has_given_up()
             || !self
                 .ledger
                 .alerts()
@@ -173,7 +195,7 @@ impl AlertScheduler {
     pub fn due(&mut self, snapshot: &Snapshot, assessment: &Assessment) -> Vec<Notification> {
         // This caller has no journal.
         self.take_lost();
-        self.due_with(snapshot, assessment, &Down::default())
+        self.due_with(snapshot, assessment, &Down::default(), &OtherReceivers::default())
     }
 
     /// Like [`Self::due`], but also considers the hosts and checks that are `down`.
@@ -182,6 +204,7 @@ impl AlertScheduler {
         snapshot: &Snapshot,
         assessment: &Assessment,
         down: &Down,
+        others: &OtherReceivers<'_>,
     ) -> Vec<Notification> {
         let now = advanced(assessment.now, snapshot.now.time);
         self.now = now;
@@ -201,6 +224,7 @@ impl AlertScheduler {
             now,
             started,
             peers,
+            others,
             slot,
             filter,
             selection: &selection,
@@ -211,10 +235,19 @@ impl AlertScheduler {
 
         self.ledger.read(&round.peers, now);
         if !slot.is_removed || round.peers.is_configured_elsewhere() {
-            self.configured_at = now.time;
+            (self.configured_at, self.needed_at) = (now.time, now.time);
         }
-        let mut notifications =
-            if slot.is_removed { self.farewells(&round) } else { self.decide(&round) };
+        for entry in self.ledger.entries.values_mut().filter(|entry| entry.alert.is_open) {
+            edits::follow(&mut entry.alert, &round);
+        }
+        let impacts = Impact::all(&round);
+        let matched_alerts = self.follow(&impacts, &round);
+        stragglers::update(&mut self.ledger, &impacts, &round);
+        self.ledger.choose_published(&round.peers, now);
+        let mut notifications = match slot.is_removed {
+            true => self.farewells(&round),
+            false => self.decide(&impacts, &matched_alerts, &round),
+        };
         if hold(Step::Written { bot_started: started }, now.time).is_some() {
             self.label_restored(snapshot);
             notifications.clear();
@@ -228,20 +261,18 @@ impl AlertScheduler {
         notifications
     }
 
-    fn decide(&mut self, round: &Round<'_>) -> Vec<Notification> {
-        for entry in self.ledger.entries.values_mut().filter(|entry| entry.alert.is_open) {
-            edits::follow(&mut entry.alert, round);
-        }
-        let impacts = Impact::all(round);
-        let matched_alerts = self.follow(&impacts, round);
-        stragglers::update(&mut self.ledger, &impacts, round);
-        self.ledger.choose_published(&round.peers, round.now);
+    fn decide(
+        &mut self,
+        impacts: &[Impact],
+        matched_alerts: &[MatchedAlerts],
+        round: &Round<'_>,
+    ) -> Vec<Notification> {
         self.note_covered(round.down);
         let (ledger, covered_at) = (&self.ledger, &self.covered_at);
         let batch_at = self.storm.next_batch_at(ledger, round);
         let context = Context {
-            impacts: &impacts,
-            matched_alerts: &matched_alerts,
+            impacts,
+            matched_alerts,
             ledger,
             covered_at,
             batch_at,
@@ -249,7 +280,7 @@ impl AlertScheduler {
             round,
         };
         let mut notifications = self.new_failures.due(&context);
-        self.reasons.update(&impacts, &self.new_failures.decisions, round);
+        self.reasons.update(impacts, &self.new_failures.decisions, round);
         notifications.extend(self.late.due(&self.new_failures, batch_at.is_some(), ledger, round));
         self.add_resolutions_and_repeats(&mut notifications, round);
         // Any other notification may change what's still open.
@@ -268,17 +299,25 @@ impl AlertScheduler {
         self.reminders.due(open, round)
     }
 
-    /// Ends the open alerts of a removed receiver, which would otherwise stay open there for ever.
+    /// Ends the open alerts of a receiver that's no longer in the settings, which would otherwise
+    /// stay open there for ever. If its destination may still be in use, they last as long as their
+    /// faults.
     fn farewells(&mut self, round: &Round<'_>) -> Vec<Notification> {
         let now = round.now.time;
-        self.ledger.choose_published(&round.peers, round.now);
         let mut notifications = Vec::new();
-        if now.since(self.configured_at) < REMOVED_AFTER {
-            return notifications;
-        }
-        for (key, entry) in self.ledger.entries.iter().filter(|(_, entry)| entry.alert.is_open) {
-            let tracker = self.trackers.entry(*key).or_insert_with(|| Tracker::new(now));
-            notifications.extend(tracker.farewell(&entry.alert, round));
+        for (key, tracker) in &mut self.trackers {
+            let entry = &self.ledger.entries[key];
+            let id = entry.alert.id;
+            if round.peers.is_configured_elsewhere() {
+                tracker.wait();
+            } else if tracker.is_over(entry, round) && !round.others.still_need(id, round.down) {
+                notifications.extend(tracker.notification(entry, false, round));
+            } else if round.others.may_continue(id) {
+                tracker.wait();
+                self.needed_at = now;
+            } else if now.since(self.configured_at) >= REMOVED_AFTER {
+                notifications.extend(tracker.farewell(&entry.alert, round));
+            }
         }
         notifications
     }
@@ -295,7 +334,7 @@ impl AlertScheduler {
     }
 
     fn note_covered(&mut self, down: &Down) {
-        for alert in self.ledger.alerts().filter(|alert| alert.is_open) {
+        for alert in self.ledger.alerts().filter(|alert| alert.is_open && !alert.is_inherited()) {
             self.covered_at
                 .extend(alert.cover.covered().map(|component| (component, self.now.time)));
         }
@@ -469,6 +508,10 @@ impl AlertScheduler {
             alert.advance(notification.kind != MessageKind::Ended, sent_at);
             alert.severity = Some(notification.severity);
             alert.until = notification.incident.closed.unwrap_or(alert.until);
+            self.ledger.record(alert);
+        } else if alert.is_inherited() {
+            alert.cover.extend(&notification.cover);
+            alert.advance(true, sent_at);
             self.ledger.record(alert);
         }
     }

@@ -37,6 +37,7 @@ use futures_util::stream::FuturesUnordered;
 use tokio_util::sync::CancellationToken;
 
 use self::message::Reporter;
+use self::receivers::Numbered;
 use crate::outbound::{FailureThrottle, Link, PostError};
 use crate::source::AlertSource;
 pub use receiver::{
@@ -80,6 +81,7 @@ pub async fn run(
                 link: Link::default(),
                 throttle: FailureThrottle::default(),
                 is_failing: false,
+                is_removed: false,
             };
             couriers.push(courier.run(&receivers));
         }
@@ -103,6 +105,8 @@ struct Courier<'a> {
     throttle: FailureThrottle,
     /// Whether the latest message failed.
     is_failing: bool,
+    /// Whether the receiver is no longer in the settings. It often no longer works either.
+    is_removed: bool,
 }
 
 impl Courier<'_> {
@@ -110,7 +114,8 @@ impl Courier<'_> {
     async fn run(mut self, receivers: &Receivers) {
         let Self { source, number, .. } = self;
         let mut alarm = canary_net::Alarm::default();
-        while let Some(receiver) = receivers.get(number, source) {
+        while let Some(Numbered { receiver, place }) = receivers.get(number, source) {
+            self.is_removed = place.is_none();
             while let Some(request) = source.next_alert_request(number) {
                 let answer = tokio::select! {
                     answer = self.carry_out(&receiver, &request) => answer,
@@ -130,7 +135,7 @@ impl Courier<'_> {
             Request::Send(message) => self.send(receiver, message).await,
             Request::Connect if receiver.connects(&mut self.link).await => Ok(()),
             Request::Connect => {
-                if let Some(left_out) = self.throttle.allows("connect") {
+                if let Some(left_out) = self.allows_warning("connect") {
                     tracing::warn!(
                         receiver = %receiver_label(receiver), left_out,
                         "cannot connect to the alert receiver; this bot and others will retry"
@@ -179,13 +184,17 @@ impl Courier<'_> {
         Ok(())
     }
 
+    fn allows_warning(&mut self, kind: &str) -> Option<u64> {
+        self.throttle.allows(kind).filter(|_| !self.is_removed)
+    }
+
     fn log_failure(
         &mut self,
         receiver: &AlertReceiver,
         message: &Notification,
         problem: &PostError,
     ) -> Undelivered {
-        if let Some(left_out) = self.throttle.allows(&problem.kind) {
+        if let Some(left_out) = self.allows_warning(&problem.kind) {
             tracing::warn!(
                 receiver = %receiver_label(receiver),
                 incident = %message.incident.id,

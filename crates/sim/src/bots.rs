@@ -20,10 +20,10 @@ use canary_queries::HistorySource;
 
 pub use self::additional::AdditionalNetwork;
 use self::archive::Stores;
-use self::bot::Bot;
+use self::bot::{Bot, Route};
 use self::directory::DataDirectory;
 pub use self::inbox::{Behaviour, Message};
-pub use self::pager::{Condition, Pager};
+pub use self::pager::{Condition, Form, Pager};
 pub use self::watchdog::Watchdog;
 use crate::world::{HostId, World};
 
@@ -114,11 +114,12 @@ impl Bots {
         }
     }
 
-    /// The indexes of a host's pagers, and their settings.
-    fn receivers_of(&self, host: HostId) -> (Vec<usize>, Vec<Receiver>) {
+    /// The routes to a host's pagers, and their settings.
+    fn receivers_of(&self, host: HostId) -> (Vec<Route>, Vec<Receiver>) {
         let all = self.pagers.iter().enumerate();
         let own = all.filter(|(_, pager)| !pager.not_configured.contains(&host));
-        own.map(|(index, pager)| (index, pager.receiver())).unzip()
+        own.map(|(pager, of)| (Route { pager, identity: of.form.identity() }, of.receiver()))
+            .unzip()
     }
 
     /// Stops a bot for a restart. Its goodbye says that it will return, and may take some seconds.

@@ -6,6 +6,7 @@ mod lengths;
 mod maintenance;
 mod old_faults;
 mod quiet;
+mod receiver_edits;
 mod receiver_lists;
 mod reminders;
 mod renames;

@@ -21,6 +21,7 @@ use crate::ledger::peers::{FaultState, PackedAlerts, read_alerts};
 use crate::ledger::revision;
 use crate::mesh_id::Agreement;
 use crate::notification::{MessageKind, Notification};
+use crate::round::others::OtherReceivers;
 use crate::scheduler::AlertScheduler;
 use crate::types::filter::{AlertFilter, ReceiverKind};
 use crate::types::selection::Selection;
@@ -46,6 +47,10 @@ pub struct Receiver {
     /// Identifies the receiver by its URL and the place of its secret, so that the secret can
     /// change.
     pub file_id: u64,
+    /// Identifies the host in its URL.
+    pub server: u64,
+    /// The name that it keeps when its address, secret or recipients change.
+    pub name: Option<String>,
     /// How the receiver treats several notifications with the same id.
     pub kind: ReceiverKind,
     /// Which incidents the receiver wants.
@@ -59,8 +64,32 @@ pub struct Receiver {
 impl Receiver {
     /// A receiver without a secret that hears about everything, and gets no reminders.
     pub fn new(id: u64, kind: ReceiverKind, filter: AlertFilter) -> Self {
-        let selection = Selection::default();
-        Self { id, identity: id, file_id: id, kind, filter, selection, remind: None }
+        Self {
+            id,
+            identity: id,
+            file_id: id,
+            server: id,
+            name: None,
+            kind,
+            filter,
+            selection: Selection::default(),
+            remind: None,
+        }
+    }
+
+    pub(crate) fn has_name_of(&self, other: &Self) -> bool {
+        self.name.is_some() && self.name == other.name
+    }
+
+    /// Whether both may lead to the same destination. There's no way to find out.
+    pub(crate) fn resembles(&self, other: &Self) -> bool {
+        self.has_name_of(other) || self.server == other.server
+    }
+
+    /// Whether this looks like an edit of `old`, and can take over its alerts.
+    pub(crate) fn can_succeed(&self, old: &Self) -> bool {
+        let hears_the_same = self.filter == old.filter && self.selection == old.selection;
+        self.kind == old.kind && (self.has_name_of(old) || self.resembles(old) && hears_the_same)
     }
 
     /// The name of the receiver's ledger file. Adding other receivers doesn't change it.
@@ -147,7 +176,7 @@ impl Outbox {
 
     /// Takes over new settings of the same receiver.
     pub(crate) fn update(&mut self, receiver: Receiver) {
-        if receiver.ledger_files() != self.receiver.ledger_files() {
+        if self.is_removed() || receiver.ledger_files() != self.receiver.ledger_files() {
             self.stored = Latest::default();
         }
         self.receiver = receiver;
@@ -184,16 +213,23 @@ impl Outbox {
     }
 
     pub(crate) fn has_file(&self, name: &str) -> bool {
-        self.receiver.ledger_files().iter().any(|own| own == name)
+        !self.is_removed() && self.receiver.ledger_files().iter().any(|own| own == name)
     }
 
     pub(crate) fn is_removed(&self) -> bool {
         self.scheduler.slot.is_removed
     }
 
-    /// Whether a removed receiver can be forgotten.
-    pub(crate) fn is_finished(&self) -> bool {
-        self.scheduler.is_finished() && !self.has_records() && self.sender.is_idle()
+    /// Whether a removed receiver can be forgotten, given the `configured` ones.
+    ///
+    /// Lists that differ only in a secret count as the same, so an old secret stays for a while.
+    /// Otherwise a page from a bot that still has it would pass for one with the new secret.
+    pub(crate) fn is_finished(&self, configured: &[Receiver]) -> bool {
+        let is_finished = match configured.iter().any(|other| other.id == self.receiver.id) {
+            true => self.scheduler.has_given_up(),
+            false => self.scheduler.is_finished(),
+        };
+        is_finished && !self.has_records() && self.sender.is_idle()
     }
 
     /// Returns `None` if the file is damaged. Any intact alerts are still restored.
@@ -237,12 +273,13 @@ impl Outbox {
         &mut self,
         inputs: Inputs<'_>,
         down: &Down,
+        others: &OtherReceivers<'_>,
         mesh_id: &Agreement,
     ) -> Option<Request> {
         let now = inputs.main.now.time;
         if self.sender.is_idle() && self.round_at.is_none_or(|at| now.since(at) >= ROUND_MIN) {
             self.round_at = Some(now);
-            self.begin_round(inputs.main, inputs.assessment, down, mesh_id);
+            self.begin_round(inputs.main, inputs.assessment, down, others, mesh_id);
         }
         let request = self.sender.next_request(now);
         self.record_outcomes(now);
@@ -254,6 +291,7 @@ impl Outbox {
         snapshot: &Snapshot,
         assessment: &Assessment,
         down: &Down,
+        others: &OtherReceivers<'_>,
         mesh_id: &Agreement,
     ) {
         let now = snapshot.now.time;
@@ -263,7 +301,7 @@ impl Outbox {
             self.stored = Latest::default();
         }
         let Self { scheduler, sender, ends, .. } = self;
-        let mut notifications = scheduler.due_with(snapshot, assessment, down);
+        let mut notifications = scheduler.due_with(snapshot, assessment, down, others);
         ends.retain(|(_, end)| {
             let id = end.incident.id;
             scheduler.ledger.alert(id).is_some_and(|alert| !alert.is_open)
@@ -350,8 +388,9 @@ impl Outbox {
         (lasting, self.scheduler.ledger.alerts().map(revision).collect())
     }
 
-    /// The ledger's files, if their contents have changed.
-    pub(crate) fn files(&mut self) -> Vec<Output> {
+    /// The ledger's files, if their contents have changed. A removed receiver leaves the names that
+    /// are `in_use` to its successor.
+    pub(crate) fn files(&mut self, in_use: &[String]) -> Vec<Output> {
         if self.round_at.is_none() || !self.stored.replace(self.contents()) {
             return Vec::new();
         }
@@ -364,7 +403,8 @@ impl Outbox {
             packed.add(0, FaultState::Unknown, alert, now, usize::MAX);
         }
         let text = STANDARD.encode(packed.bytes);
-        let names = self.receiver.ledger_files().into_iter();
-        names.map(|name| Output::File { name, text: text.clone() }).collect()
+        let mut names = self.receiver.ledger_files();
+        names.retain(|name| !self.is_removed() || !in_use.contains(name));
+        names.into_iter().map(|name| Output::File { name, text: text.clone() }).collect()
     }
 }

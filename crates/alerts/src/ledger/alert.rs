@@ -20,6 +20,9 @@ const RAISES_MAX: usize = 8;
 const KEY_PREFIXES_MAX: usize = 4;
 /// Fits a mesh name and a mesh ID. PagerDuty refuses a whole key above 255 bytes.
 const KEY_PREFIX_BYTES_MAX: usize = 128;
+/// The version of an alert that only an earlier form of the receiver has accepted. It's lower than
+/// that of any notification, so the record of whichever bot sends it again wins.
+const INHERITED: u64 = 1;
 
 /// An alert that a receiver has been notified of. Its times use this bot's clock.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -79,6 +82,16 @@ impl Alert {
             raises: BTreeSet::new(),
             key_prefixes: BTreeSet::new(),
         }
+    }
+
+    /// The copy for the new form of an edited receiver.
+    pub(crate) fn for_successor(&self) -> Self {
+        Self { version: INHERITED, ..self.clone() }
+    }
+
+    /// Whether the receiver has been edited since it got this alert, and so may not have it.
+    pub(crate) fn is_inherited(&self) -> bool {
+        self.version == INHERITED && self.is_open
     }
 
     /// Records another notification.

@@ -16,6 +16,7 @@ use crate::holds::LEARNING_TIME;
 use crate::holds::facts::{Delay, Facts, Status};
 use crate::holds::reason::Wait;
 use crate::ledger::Ledger;
+use crate::ledger::alert::Alert;
 use crate::round::impact::Impact;
 use crate::round::{Round, is_current};
 use crate::types::component::{Component, ComponentId};
@@ -47,6 +48,8 @@ pub(crate) enum Destination {
     Older,
     /// This open warning, which becomes critical.
     Raised(Id),
+    /// This open alert, which is sent again because its receiver has been edited.
+    Resent(Id),
 }
 
 /// A component, and how it would fit into a notification.
@@ -122,8 +125,9 @@ impl Context<'_> {
     }
 
     fn covering_alert(&self, component: ComponentId) -> Option<Id> {
-        let mut open = self.ledger.alerts().filter(|alert| alert.is_open);
-        open.find(|alert| alert.cover.covers(component)).map(|alert| alert.id)
+        let open = self.ledger.alerts().filter(|alert| alert.is_open);
+        let covering = open.filter(|alert| alert.cover.covers(component));
+        covering.min_by_key(|alert| alert.is_inherited()).map(|alert| alert.id)
     }
 
     fn suppression(&self, id: ComponentId, failure: &Failure) -> Option<Suppression> {
@@ -188,7 +192,7 @@ impl Context<'_> {
             ..Facts::new(failure.component.clone(), failure.severity(), self.round)
         };
         let mut candidate = self.with_destination(id, facts, impact, partition);
-        if is_older {
+        if is_older && !matches!(candidate.destination, Destination::Resent(_)) {
             candidate.destination = Destination::Older;
         }
         candidate
@@ -247,8 +251,11 @@ impl Context<'_> {
         let incident = impact.map(|position| &*self.impacts[position].incident);
         let warning = impact.and_then(|position| self.matched_alerts[position].warning);
         let is_of_pods = incident.is_some_and(|incident| incident.id == pod_network_id());
-        let destination = match warning {
-            Some(alert) if incident.is_some_and(|of| of.severity == Severity::Critical) => {
+        let inherited =
+            facts.covered_by.take_if(|id| self.ledger.alert(*id).is_some_and(Alert::is_inherited));
+        let destination = match (inherited, warning) {
+            (Some(alert), _) => Destination::Resent(alert),
+            (_, Some(alert)) if incident.is_some_and(|of| of.severity == Severity::Critical) => {
                 Destination::Raised(alert)
             }
             _ if isolation > Isolation::Half && !is_of_pods => Destination::Shared,

@@ -43,6 +43,9 @@ pub(super) fn take_group(
 
 /// Whether `other` shares a notification with `first`, whose incident `fault` describes.
 fn takes_along(first: &Candidate, other: &Candidate, fault: &Alert, context: &Context<'_>) -> bool {
+    if matches!(first.destination, Destination::Resent(_)) {
+        return other.destination == first.destination;
+    }
     // A failure that may soon be over mustn't make a warning critical.
     if other.destination != first.destination || other.facts.severity > first.facts.severity {
         return false;
@@ -87,18 +90,20 @@ pub(super) fn compose(
         following = consequences::unnamed(ledger, round);
     }
     undiagnosed.extend(&following);
+    let (raised, resent) = match first.destination {
+        Destination::Raised(alert) => (ledger.alert(alert), None),
+        Destination::Resent(alert) => (None, ledger.alert(alert)),
+        Destination::New | Destination::Shared | Destination::Older => (None, None),
+    };
+    undiagnosed.extend(resent.iter().flat_map(|alert| silenced_rest(alert, round)));
     members.extend(undiagnosed::incidents(undiagnosed.into_iter(), round));
     if members.is_empty() {
         return None;
     }
 
-    let raised = match first.destination {
-        Destination::Raised(alert) => ledger.alert(alert),
-        Destination::New | Destination::Shared | Destination::Older => None,
-    };
-    let mut notification = match raised {
+    let mut notification = match raised.or(resent) {
         Some(alert) => Notification {
-            severity_before: alert.severity,
+            severity_before: raised.and_then(|warning| warning.severity),
             ..Notification::of_alert(alert, members, MessageKind::Opened)
         },
         None => Notification::about(members, MessageKind::Opened, round.snapshot),
@@ -113,6 +118,12 @@ pub(super) fn compose(
     note_delayed(&mut notification, group, context);
     notification.is_from_minority = is_from_minority(first, round);
     let partition = partition.filter(|_| first.destination == Destination::Shared);
+    if let Some(alert) = resent {
+        // The destination may be the same as before, so its keys and labels must be too.
+        notification.severity = alert.severity.unwrap_or(notification.severity);
+        notification.raises.clone_from(&alert.raises);
+        return Some(Notification { is_takeover: first.is_takeover, ..notification });
+    }
     notification.raises.extend(raised.map(|warning| warning.version));
     if round.receiver_kind == ReceiverKind::Alertmanager {
         notification.cover.label_sets = match partition {
@@ -145,6 +156,18 @@ pub(super) fn compose(
         };
     }
     Some(Notification { is_takeover: first.is_takeover, ..notification })
+}
+
+/// The components of an alert that have been silenced since. The alert goes on covering them after
+/// it's sent again, so this is the only chance to name them.
+fn silenced_rest(alert: &Alert, round: &Round<'_>) -> Vec<ComponentId> {
+    let mut silenced = Vec::new();
+    for (id, failure) in &round.down.failures {
+        if alert.cover.covers(*id) && matches!(failure.suppression, Some(Suppression::Silence(_))) {
+            silenced.push(*id);
+        }
+    }
+    silenced
 }
 
 /// Lists the failures in a batch, and those that recovered while a page was waiting.
@@ -226,7 +249,8 @@ fn list_components(
     let mut has_old = false;
     for id in explained {
         let failure = &failures[&id];
-        let is_covered = ledger.alerts().any(|alert| alert.is_open && alert.cover.covers(id));
+        let mut sent = ledger.alerts().filter(|alert| alert.is_open && !alert.is_inherited());
+        let is_covered = sent.any(|alert| alert.cover.covers(id));
         let is_silenced = matches!(failure.suppression, Some(Suppression::Silence(_)));
         has_old |= (is_covered || is_silenced)
             && failure.goes_on()

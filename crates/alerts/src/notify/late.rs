@@ -60,6 +60,12 @@ impl LateReports {
         self.missed = Missed::default();
     }
 
+    /// Takes over the reports that the old form of an edited receiver never accepted.
+    pub(crate) fn inherit(&mut self, old: &mut Self) {
+        self.unsent = std::mem::take(&mut old.unsent);
+        self.missed = std::mem::take(&mut old.missed);
+    }
+
     pub(crate) fn waiting(&self) -> usize {
         self.unsent.len()
     }

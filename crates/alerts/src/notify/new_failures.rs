@@ -7,7 +7,7 @@ use std::time::Duration;
 use canary_core::Time;
 use canary_insight::Severity;
 
-use super::candidates::{Candidate, Context};
+use super::candidates::{Candidate, Context, Destination};
 use super::compose::{compose, free_id, take_group};
 use super::storm::BATCH_INTERVAL;
 use crate::down::isolation::Isolation;
@@ -83,7 +83,7 @@ impl NewFailures {
             let Some(mut notification) = compose(&group, partition.as_ref(), context) else {
                 continue;
             };
-            if notification.severity_before.is_none() {
+            if !matches!(group[0].destination, Destination::Raised(_) | Destination::Resent(_)) {
                 let id = free_id(notification.incident.id, &notifications, context);
                 Arc::make_mut(&mut notification.incident).id = id;
             }

@@ -30,7 +30,8 @@ impl Storm {
         let now = round.now;
         let mut recent = 0;
         for alert in ledger.alerts() {
-            if alert.is_open && alert.severity == Some(Severity::Critical) {
+            if alert.is_open && !alert.is_inherited() && alert.severity == Some(Severity::Critical)
+            {
                 self.paged_at = self.paged_at.max(alert.sent_at);
                 recent += usize::from(now.wall.since(alert.sent_at) < PAGES_WITHIN);
             }

@@ -17,7 +17,7 @@ use crate::round::Round;
 use crate::types::limits::{PEER_TIME_ERROR, SAME_FAULT_WITHIN};
 
 /// What this bot has seen of one alert's fault.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Lengths {
     /// The latest sign of the kind of fault that the alert has reported.
     reported_until: Option<Wall>,

@@ -57,7 +57,7 @@ enum Phase {
 }
 
 /// This bot's observations of the fault behind an open alert.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Tracker {
     phase: Phase,
     symptoms: Symptoms,
@@ -247,7 +247,7 @@ impl Tracker {
         matches!(self.phase, Phase::Ongoing | Phase::Blind)
     }
 
-    fn is_over(&self, entry: &Entry, round: &Round<'_>) -> bool {
+    pub(crate) fn is_over(&self, entry: &Entry, round: &Round<'_>) -> bool {
         let age = round.now.wall.since(entry.alert.sent_at);
         if self.is_held()
             || round.receiver_kind == ReceiverKind::Alertmanager && age < REPEAT_INTERVAL
@@ -303,6 +303,11 @@ impl Tracker {
         (end.is_removal, end.length) = (true, Length::Unfinished);
         add_removed_receiver(Arc::make_mut(&mut end.incident));
         Some(end.with_rank(rank))
+    }
+
+    /// Restarts the turns, because no notification is due.
+    pub(crate) fn wait(&mut self) {
+        self.turn = None;
     }
 
     fn has_turn(&mut self, alert: &Alert, rank: usize, now: Time) -> bool {

@@ -391,6 +391,8 @@ impl AlertReceiver {
             id: self.id(),
             identity: self.identity(),
             file_id: self.file_id(),
+            server: stable_hash(self.url.host().to_ascii_lowercase().bytes()),
+            name: receiver_name(self),
             kind,
             filter,
             selection: self.selection(),

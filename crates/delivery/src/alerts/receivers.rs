@@ -9,7 +9,7 @@ use futures_util::future::OptionFuture;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
-use super::receiver::{AlertReceiver, receiver_label, receiver_settings};
+use super::receiver::{AlertReceiver, receiver_label, receiver_name, receiver_settings};
 use super::watchdog::Watchdog;
 use crate::source::AlertSource;
 
@@ -100,16 +100,12 @@ impl Receivers {
     }
 
     /// The current settings of a receiver. `None` once the monitor has no more use for it.
-    pub(super) fn get(
-        &self,
-        number: usize,
-        source: &dyn AlertSource,
-    ) -> Option<Arc<AlertReceiver>> {
+    pub(super) fn get(&self, number: usize, source: &dyn AlertSource) -> Option<Numbered> {
         let mut numbered = lock(&self.numbered);
         if numbered.get(&number)?.place.is_none() && !source.has_receiver(number) {
             numbered.remove(&number);
         }
-        numbered.get(&number).map(|known| Arc::clone(&known.receiver))
+        numbered.get(&number).cloned()
     }
 
     pub(super) fn numbered(&self) -> BTreeMap<usize, Numbered> {
@@ -123,8 +119,10 @@ impl Receivers {
         let labels = Vec::from_iter(all.values().map(|known| receiver_label(&known.receiver)));
         let mut names = BTreeMap::new();
         for ((number, known), label) in all.iter().zip(&labels) {
-            let is_ambiguous = labels.iter().filter(|other| *other == label).count() > 1;
+            let alike = all.values().zip(&labels).filter(|(_, other)| *other == label);
+            let is_ambiguous = alike.filter(|(other, _)| other.place.is_some()).count() > 1;
             let name = match known.place {
+                None if has_successor(known, &all) => format!("{label} (before the edit)"),
                 None => format!("{label} (removed)"),
                 Some(place) if is_ambiguous => format!("{label} (receiver {})", place + 1),
                 Some(_) => label.clone(),
@@ -133,4 +131,10 @@ impl Receivers {
         }
         names
     }
+}
+
+fn has_successor(old: &Numbered, all: &BTreeMap<usize, Numbered>) -> bool {
+    let Some(name) = receiver_name(&old.receiver) else { return false };
+    let configured = all.values().filter(|other| other.place.is_some());
+    configured.filter_map(|other| receiver_name(&other.receiver)).any(|other| other == name)
 }

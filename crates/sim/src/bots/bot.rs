@@ -17,6 +17,15 @@ use super::pager::{Call, Pager};
 use crate::pace::pause_after;
 use crate::world::{HostId, World};
 
+/// Where one of a bot's receivers leads.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Route {
+    /// The index among all pagers.
+    pub(super) pager: usize,
+    /// See [`Form::identity`](super::Form::identity).
+    pub(super) identity: u64,
+}
+
 #[derive(Debug)]
 pub(super) struct Bot {
     host: HostId,
@@ -31,8 +40,8 @@ pub(super) struct Bot {
     observation_due: Duration,
     /// The history is written when this minute is over.
     minute: Minute,
-    /// The index among all pagers, by the number of the receiver.
-    pub(super) pagers: BTreeMap<usize, usize>,
+    /// By the number of the receiver.
+    pub(super) pagers: BTreeMap<usize, Route>,
     /// By the number of the receiver.
     calls: BTreeMap<usize, Call>,
     /// Those of the main network and of the additional one. `None` if no history is recorded.
@@ -88,8 +97,8 @@ impl Bot {
             }
         }
         self.pagers.retain(|number, _| self.monitor.has_receiver(*number));
-        for (number, index) in self.pagers.clone() {
-            self.send(number, &mut pagers[index], &main, &snapshots, world);
+        for (number, route) in self.pagers.clone() {
+            self.send(number, &mut pagers[route.pager], &main, &snapshots, world);
         }
         self.carry_out(world, main.now, directory.as_deref_mut());
         let minute = Minute::of(main.now.wall);
@@ -168,7 +177,8 @@ impl Bot {
         loop {
             // While a call is under way, the monitor only notes that it still waits.
             if let Some(request) = self.monitor.next_request(number, main, additional) {
-                self.calls.insert(number, Call::new(request, self.host, world));
+                let identity = self.pagers[&number].identity;
+                self.calls.insert(number, Call::new(request, self.host, identity, world));
             }
             let Some(call) = self.calls.get_mut(&number) else { return };
             let Some(answer) = pager.serve(call, world.elapsed()) else { return };

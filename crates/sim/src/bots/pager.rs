@@ -16,6 +16,7 @@ use crate::world::{HostId, World};
 
 /// How long a real bot tries to connect.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+const UNAUTHORIZED: u16 = 401;
 const SERVICE_UNAVAILABLE: u16 = 503;
 
 /// How a receiver treats requests.
@@ -29,6 +30,26 @@ pub enum Condition {
     Failing,
     /// It refuses connections.
     Down,
+}
+
+/// How the settings of a bot describe a pager. Several forms may lead to the same one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Form {
+    /// The option `name`.
+    pub name: Option<String>,
+    /// Stands for the host in the URL.
+    pub server: u64,
+    /// Stands for the whole URL.
+    pub url: u64,
+    /// Stands for a secret beside the URL, or is 0.
+    pub secret: u64,
+}
+
+impl Form {
+    /// Differs if the URL or the secret does.
+    pub fn identity(&self) -> u64 {
+        self.url ^ self.secret
+    }
 }
 
 /// A receiver of alerts.
@@ -48,12 +69,15 @@ pub struct Pager {
     pub unrouted: BTreeSet<HostId>,
     /// The hosts whose bots start without it from now on.
     pub not_configured: BTreeSet<HostId>,
+    /// How the bots that start from now on know it.
+    pub form: Form,
+    /// The identities of the forms whose notifications it refuses.
+    pub revoked: BTreeSet<u64>,
     /// Where the bots that start from now on keep its secret, such as a file or the mesh file.
     pub secret_place: u64,
     /// The messages whose senders have learned that they were accepted, with the time of that.
     pub confirmed: Vec<Message>,
     inbox: Inbox,
-    id: u64,
     losses: BTreeMap<HostId, f64>,
     rng: Rng,
 }
@@ -63,6 +87,8 @@ pub struct Pager {
 pub(super) struct Call {
     request: Request,
     sender: HostId,
+    /// See [`Form::identity`].
+    identity: u64,
     began: Duration,
     wall: Wall,
     /// `None` until the receiver has accepted the message.
@@ -70,8 +96,9 @@ pub(super) struct Call {
 }
 
 impl Call {
-    pub(super) fn new(request: Request, sender: HostId, world: &World) -> Self {
-        Self { request, sender, began: world.elapsed(), wall: world.wall(), answered_at: None }
+    pub(super) fn new(request: Request, sender: HostId, identity: u64, world: &World) -> Self {
+        let (began, wall) = (world.elapsed(), world.wall());
+        Self { request, sender, identity, began, wall, answered_at: None }
     }
 
     fn message(&self, alert: &Notification, arrived: Duration) -> Message {
@@ -91,10 +118,11 @@ impl Pager {
             messages: Vec::new(),
             unrouted: BTreeSet::new(),
             not_configured: BTreeSet::new(),
+            form: Form { name: None, server: id, url: id, secret: 0 },
+            revoked: BTreeSet::new(),
             secret_place: 0,
             confirmed: Vec::new(),
             inbox: Inbox::new(behaviour),
-            id,
             losses: BTreeMap::new(),
             rng: Rng::with_seed(id),
         }
@@ -133,9 +161,11 @@ impl Pager {
             Behaviour::Forgetful => ReceiverKind::Alertmanager,
         };
         Receiver {
-            id: self.id,
-            identity: self.id,
-            file_id: self.id ^ self.secret_place,
+            id: self.form.url,
+            identity: self.form.identity(),
+            file_id: self.form.url ^ self.secret_place,
+            server: self.form.server,
+            name: self.form.name.clone(),
             kind,
             filter,
             selection: self.selection.clone(),
@@ -175,6 +205,10 @@ impl Pager {
         match (self.condition, &call.request) {
             (Condition::Down, _) => Some(no_connection),
             (_, Request::Connect | Request::Prepare) => Some(Ok(())),
+            _ if self.revoked.contains(&call.identity) => {
+                let refusal = Undelivered::temporary(DeliveryFailure::Refused(UNAUTHORIZED));
+                Some(Err(Undelivered { is_temporary: false, ..refusal }))
+            }
             (Condition::Failing, Request::Send(_)) => {
                 Some(Err(Undelivered::temporary(DeliveryFailure::Refused(SERVICE_UNAVAILABLE))))
             }

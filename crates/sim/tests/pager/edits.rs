@@ -8,9 +8,9 @@ use canary_sim::HostId;
 use super::receiver_lists::mesh_lacking;
 use super::{Mesh, check, database};
 
-const ALL: &[usize] = &[0, 1, 2, 3, 4];
+pub(super) const ALL: &[usize] = &[0, 1, 2, 3, 4];
 /// The seconds between two hosts that get a change: a mesh file, and somebody who edits each host.
-const GAPS: [u64; 3] = [0, 1, 20];
+pub(super) const GAPS: [u64; 3] = [0, 1, 20];
 
 /// Five bots with an open alert about the database. Each argument lists the hosts that lack a
 /// receiver.
@@ -23,7 +23,7 @@ fn alerted(lacking: &[&[usize]], seed: u64) -> Mesh {
 
 impl Mesh {
     /// Changes one host after the other. The messages of that time stay with the pagers.
-    fn roll_out(&mut self, gap: u64, change: impl Fn(&mut Self, HostId)) {
+    pub(super) fn roll_out(&mut self, gap: u64, change: impl Fn(&mut Self, HostId)) {
         for host in self.world.ids() {
             change(self, host);
             self.bots.reload(host);
