@@ -2,6 +2,7 @@
 
 mod edits;
 mod keys;
+mod late;
 mod lengths;
 mod maintenance;
 mod old_faults;
@@ -22,7 +23,6 @@ use std::time::Duration;
 use canary_alerts::{AlertOverview, MessageKind};
 use canary_core::reach::{Rule, RuleKind, Rules};
 use canary_core::{Config, Core, Failure, Labels, ServiceCheck};
-use canary_insight::Effect;
 use canary_insight::silences::{EVERYTHING, Silence};
 use canary_sim::bots::{Behaviour, Bots, Condition, Message, Pager, Watchdog};
 use canary_sim::generate::Case;
@@ -376,9 +376,6 @@ fn a_fault_without_a_message_keeps_its_reason_after_the_repair() {
         mesh.pass(300);
         for name in ["a1", "a2", "a3"] {
             assert_eq!(mesh.reasons(name), reasons, "{name}");
-            let messages = mesh.overview(name).notifications;
-            let dropped = messages.iter().filter(|message| message.effect == Effect::Dropped);
-            assert_eq!(dropped.count(), usize::from(reasons == ["failed"]), "{name}");
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Reports a fault that ended before the receiver accepted its notification.
 //!
-//! Otherwise, people might never hear about a fault that cut off the receiver.
+//! Otherwise, people might never hear about a fault that cut off the receiver. A receiver that only
+//! wants critical alerts gets the report if no other one was paged.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -148,7 +149,7 @@ impl LateReports {
         let unsent =
             self.unsent.iter().flat_map(|unsent| unsent.notification.components()).collect();
         let report = self.missed.report(&unsent, ledger, round)?;
-        if round.filter.wants_late_reports() {
+        if round.filter.wants_late_reports() || !self.missed.were_paged_elsewhere(&unsent, round) {
             return Some(as_late_report(report, round));
         }
         self.missed.drop_all_but(&unsent);
@@ -212,7 +213,7 @@ impl Unsent {
         if now < self.pending.turn.begins_at(rank, Duration::ZERO) {
             return Fate::Waits;
         }
-        if !round.filter.wants_late_reports() {
+        if !round.filter.wants_late_reports() && self.was_paged_elsewhere(round) {
             return Fate::Dropped;
         }
         Fate::Due(Box::new(self.report(closed, round).with_rank(rank)))
@@ -227,6 +228,20 @@ impl Unsent {
         let is_same = round.slot.key(alert.id) == round.slot.key(self.notification.incident.id)
             || Scope::of(first).resembles(&alert.scope);
         was_cut_off && alert.scope.has_paths() || is_recent && is_same
+    }
+
+    /// Whether other receivers were paged for each of the incidents.
+    fn was_paged_elsewhere(&self, round: &Round<'_>) -> bool {
+        let due_since = round.wall(self.due_since);
+        let recent = round.others.pages().filter(|page| page.is_open || page.sent_at >= due_since);
+        let recent = Vec::from_iter(recent);
+        self.notification.members.iter().map(|member| Scope::of(member)).all(|scope| {
+            // A bot that was cut off saw the same fault from the other side.
+            let is_any_enough = self.notification.is_from_minority;
+            recent
+                .iter()
+                .any(|page| scope.is_within(&page.scope) || is_any_enough && page.scope.has_paths())
+        })
     }
 
     fn report(&self, closed: Wall, round: &Round<'_>) -> Notification {

@@ -124,6 +124,16 @@ impl Missed {
         Some(notification.with_rank(rank))
     }
 
+    /// Whether other receivers were paged for all failures except those in `leave_out`.
+    pub(crate) fn were_paged_elsewhere(
+        &self,
+        leave_out: &BTreeSet<ComponentId>,
+        round: &Round<'_>,
+    ) -> bool {
+        let mut own = self.outages.iter().filter(|(id, _)| !leave_out.contains(id));
+        own.all(|(_, outage)| round.others.pages().any(|page| outage.is_named_by(page, round)))
+    }
+
     /// Restarts the turns for the late report.
     pub(crate) fn wait(&mut self) {
         self.turn = None;

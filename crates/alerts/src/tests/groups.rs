@@ -106,7 +106,7 @@ fn a_new_failure_gets_another_id_if_the_id_of_its_incident_is_open() {
 }
 
 #[test]
-fn a_page_that_the_receiver_never_accepted_counts_as_dropped() {
+fn a_page_that_no_receiver_accepted_becomes_a_late_report() {
     let mut pager = Pager::new(Severity::Critical);
     pager.works = false;
     let outage = pager.outage(1, 1..2);
@@ -114,8 +114,8 @@ fn a_page_that_the_receiver_never_accepted_counts_as_dropped() {
     assert_eq!((pager.scheduler.waiting(), pager.scheduler.dropped()), (1, 0));
     pager.works = true;
     let closed = IncidentState { closed: Some(pager.play.now().wall), ..outage };
-    assert_eq!(pager.pass(60, &[&closed]), []);
-    assert_eq!((pager.scheduler.waiting(), pager.scheduler.dropped()), (0, 1));
+    assert_eq!(pager.pass(60, &[&closed]), [(1, Opened), (1, Ended)]);
+    assert_eq!((pager.scheduler.waiting(), pager.scheduler.dropped()), (0, 0));
 }
 
 #[test]

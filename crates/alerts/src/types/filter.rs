@@ -50,8 +50,8 @@ impl AlertFilter {
         self.has_lasted(incident).then_some(incident.severity).max(self.flapping_severity(incident))
     }
 
-    /// Whether the receiver gets incidents that couldn't be reported while they lasted. Such a
-    /// report is only a warning, unless `wait` is zero.
+    /// Whether the receiver gets incidents that couldn't be reported while they lasted, even if
+    /// another receiver was paged. Such a report is only a warning, unless `wait` is zero.
     pub(crate) fn wants_late_reports(&self) -> bool {
         self.severity_min == Severity::Warning || self.is_at_once()
     }

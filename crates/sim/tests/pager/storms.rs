@@ -65,21 +65,20 @@ fn warnings_and_resolutions_are_not_held_and_the_end_of_the_storm_releases_the_b
 
 #[test]
 fn a_batch_in_which_nothing_is_still_down_is_a_late_report() {
-    for (bots, takes_warnings) in [(Bots::with_chat(), true), (pager(30), false)] {
+    for bots in [Bots::with_chat(), pager(30)] {
         let (mut mesh, _) = storm(bots);
         mesh.kill("b4");
         assert!(mesh.pass(70).is_empty());
         mesh.repair("b4");
         let mut sent = mesh.pass(600);
         sent.retain(|message| message.is_page);
-        assert_eq!(sent.len(), usize::from(takes_warnings), "{:?}", texts(&sent));
+        assert_eq!(sent.len(), 1, "{:?}", texts(&sent));
         for report in &sent {
             assert_eq!(report.alert.severity, Severity::Warning);
             assert!(text(report).starts_with("b4 was unreachable."), "{}", text(report));
         }
         let listed = mesh.overview("a1").notifications;
-        let dropped = listed.iter().filter(|message| message.effect == Effect::Dropped);
-        assert_eq!(dropped.count(), usize::from(!takes_warnings));
+        assert!(listed.iter().all(|message| message.effect != Effect::Dropped));
     }
 }
 
