@@ -31,7 +31,7 @@ pub use ledger::cover::Cover;
 pub use ledger::labels::AlertLabels;
 pub use monitor::Monitor;
 pub use monitor::windows::Window;
-pub use notification::{Length, MessageKind, Notification, RoutedAlert};
+pub use notification::{Length, MessageKind, Notification, Recipients, RoutedAlert};
 pub use receivers::{AlertCounts, ReleasedAlerts};
 pub use scheduler::AlertScheduler;
 pub use types::component::Component;

@@ -41,6 +41,31 @@ pub enum Length {
     Unfinished,
 }
 
+/// Some recipients of a mail, by their positions in its list.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Recipients(u128);
+
+impl Recipients {
+    /// The most recipients that a list may have.
+    pub const MAX: usize = u128::BITS as usize;
+
+    /// Whether there are none.
+    pub fn is_empty(self) -> bool {
+        self.0 == 0
+    }
+
+    /// Whether the one at this position is among them.
+    pub fn contains(self, position: usize) -> bool {
+        self.0 >> position & 1 == 1
+    }
+}
+
+impl FromIterator<usize> for Recipients {
+    fn from_iter<I: IntoIterator<Item = usize>>(positions: I) -> Self {
+        Self(positions.into_iter().fold(0, |bits, position| bits | 1 << position))
+    }
+}
+
 /// A notification that a receiver needs.
 #[derive(Clone, Debug)]
 pub struct Notification {
@@ -81,6 +106,8 @@ pub struct Notification {
     pub key_prefixes: BTreeSet<String>,
     /// The alerts that Alertmanager gets. If this is empty, it gets a single alert with `labels`.
     pub routed: Vec<RoutedAlert>,
+    /// If some recipients of a mail already have this notification, those that don't.
+    pub retried_for: Option<Recipients>,
 }
 
 /// The part of a notification that belongs to one label set.
@@ -171,6 +198,7 @@ impl Notification {
             raises: BTreeSet::new(),
             key_prefixes: BTreeSet::new(),
             routed: Vec::new(),
+            retried_for: None,
             incident: Arc::new(incident),
         }
     }

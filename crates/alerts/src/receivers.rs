@@ -285,7 +285,7 @@ impl Alerts {
             counts.sent += sender.sent;
             counts.failed += sender.failed;
             counts.dropped += scheduler.dropped();
-            counts.waiting += scheduler.waiting() as u64;
+            counts.waiting += (scheduler.waiting() + sender.deferred.waiting()) as u64;
         }
         counts
     }

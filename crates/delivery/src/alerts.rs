@@ -163,7 +163,7 @@ impl Courier<'_> {
         let result = receiver.send(message, &from, version, &mut self.link).await;
         let was_failing = std::mem::replace(&mut self.is_failing, result.is_err());
         let answer = result.map_err(|problem| self.log_failure(receiver, message, &problem))?;
-        if let Some(effect) = message.effect() {
+        if let Some(effect) = message.effect().filter(|_| message.retried_for.is_none()) {
             let (effect, severity) = (effect.as_str(), message.severity.as_str());
             tracing::info!(receiver = %receiver_label(receiver), id = %message.incident.id, effect, severity, "alert sent: {}", message.headline);
         }
@@ -173,7 +173,7 @@ impl Courier<'_> {
                 "the alert receiver is accepting notifications again"
             );
         }
-        if !answer.missed.is_empty() && self.throttle.allows("replica").is_some() {
+        if !answer.missed.is_empty() && self.allows_warning("replica").is_some() {
             let why = answer.missed.join("; ");
             let problem = match receiver.protocol {
                 AlertProtocol::Mail => "a recipient did not get a notification; check the address",
@@ -181,7 +181,7 @@ impl Courier<'_> {
             };
             tracing::warn!(receiver = %receiver_label(receiver), why, "{problem}");
         }
-        Ok(())
+        answer.rest.map_or(Ok(()), Err)
     }
 
     fn allows_warning(&mut self, kind: &str) -> Option<u64> {
@@ -207,6 +207,7 @@ impl Courier<'_> {
             failure: problem.failure(),
             is_temporary: problem.is_temporary,
             pause: problem.wait.unwrap_or_default(),
+            deferred: None,
         }
     }
 

@@ -8,6 +8,7 @@ use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::time::{Duration, Instant, SystemTime};
 
 use bytes::Bytes;
+use canary_alerts::Undelivered;
 use canary_insight::setup::DeliveryFailure;
 use canary_net::connect::{ADDRESSES_MAX, connect_first};
 use canary_net::origin::{DialError, Origin};
@@ -267,6 +268,8 @@ pub(crate) struct Accepted {
     pub(crate) response: String,
     /// Why some of its replicas or recipients didn't get the notification.
     pub(crate) missed: Vec<String>,
+    /// What's left to do, if those were recipients of a mail.
+    pub(crate) rest: Option<Undelivered>,
 }
 
 impl Post<'_> {

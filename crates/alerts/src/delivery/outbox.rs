@@ -317,6 +317,7 @@ impl Outbox {
                 };
             }
         }
+        sender.deferred.forget_outdated(&scheduler.ledger);
         sender.seed = snapshot.me.instance.0;
         sender.follow_partition(assessment.sight, scheduler.attempts, now);
         if self.receiver.kind == ReceiverKind::Alertmanager {

@@ -10,10 +10,11 @@ use canary_core::{Time, stable_hash};
 use canary_insight::Sight;
 use canary_insight::setup::DeliveryFailure;
 
+use super::deferred::DeferredMail;
 use crate::holds::turn::Outcome;
 use crate::holds::{Hold, Step, hold};
 use crate::ledger::peers::PeerAttempts;
-use crate::notification::Notification;
+use crate::notification::{Notification, Recipients};
 
 /// If a response takes longer than this, the bot tells the others that it's waiting for one.
 const ANSWER_LATE: Duration = Duration::from_secs(4);
@@ -51,12 +52,14 @@ pub struct Undelivered {
     pub is_temporary: bool,
     /// The pause that the receiver asked for, or zero.
     pub pause: Duration,
+    /// If some recipients of a mail did get it, those of the others that are worth another attempt.
+    pub deferred: Option<Recipients>,
 }
 
 impl Undelivered {
     /// A failure that may clear up at any time.
     pub fn temporary(failure: DeliveryFailure) -> Self {
-        Self { failure, is_temporary: true, pause: Duration::ZERO }
+        Self { failure, is_temporary: true, pause: Duration::ZERO, deferred: None }
     }
 }
 
@@ -89,6 +92,7 @@ pub(crate) struct Sender {
     pub(crate) failed_at: Time,
     pub(crate) sent: u64,
     pub(crate) failed: u64,
+    pub(crate) deferred: DeferredMail,
     queue: VecDeque<Notification>,
     running: Option<Running>,
     outcomes: Vec<(Notification, Outcome)>,
@@ -199,6 +203,8 @@ impl Sender {
             Request::Connect
         } else if let Some(notification) = self.queue.pop_front() {
             Request::Send(Box::new(notification))
+        } else if let Some(retry) = self.deferred.due(now).filter(|_| now >= self.paused_until) {
+            Request::Send(Box::new(retry.clone()))
         } else if now >= self.prepare_at {
             self.prepare_at = now + PREPARE_INTERVAL;
             Request::Prepare
@@ -221,7 +227,10 @@ impl Sender {
         match request {
             Request::Send(notification) => {
                 self.is_slow = now.since(since) >= ANSWER_LATE;
-                self.record_delivery(*notification, answer, now);
+                match notification.retried_for {
+                    Some(recipients) => self.record_retry(&notification, recipients, answer, now),
+                    None => self.record_delivery(*notification, answer, now),
+                }
             }
             Request::Connect => self.record_connection(answer, now),
             Request::Prepare => self.record_preparation(answer, now),
@@ -233,16 +242,38 @@ impl Sender {
     }
 
     fn record_delivery(&mut self, notification: Notification, answer: Answer, now: Time) {
-        let outcome = match answer {
-            Ok(()) => {
-                self.sent += 1;
-                self.failure = None;
-                self.failures = 0;
-                Outcome::Accepted
-            }
-            Err(problem) => self.record_failure(problem, now),
+        let problem = answer.err();
+        if let Some(problem) = problem.filter(|problem| problem.deferred.is_none()) {
+            let outcome = self.record_failure(problem, now);
+            return self.outcomes.push((notification, outcome));
+        }
+        self.sent += 1;
+        self.failures = 0;
+        self.set_failure(problem.map(|problem| problem.failure), now);
+        let deferred = problem.and_then(|problem| problem.deferred);
+        self.deferred.add(&notification, deferred.unwrap_or_default(), now);
+        self.outcomes.push((notification, Outcome::Accepted));
+    }
+
+    /// A retry never pauses the receiver, so one full mailbox can't delay the next page.
+    fn record_retry(
+        &mut self,
+        notification: &Notification,
+        recipients: Recipients,
+        answer: Answer,
+        now: Time,
+    ) {
+        let deferred = match answer {
+            Err(Undelivered { deferred: Some(deferred), .. }) => deferred,
+            Err(Undelivered { is_temporary: true, .. }) => recipients,
+            _ => Recipients::default(),
         };
-        self.outcomes.push((notification, outcome));
+        self.deferred.record(notification, deferred, now);
+        self.failed += u64::from(answer.is_err());
+        // A retry leaves out the recipients that were refused, so it says nothing about them.
+        if self.failure != Some(DeliveryFailure::MailRefused) {
+            self.set_failure(answer.err().map(|problem| problem.failure), now);
+        }
     }
 
     fn record_connection(&mut self, answer: Answer, now: Time) {

@@ -211,7 +211,7 @@ fn answer(code: u8, data: &[u8]) -> Answer {
         2 => (DeliveryFailure::Refused(503), true),
         _ => (DeliveryFailure::Refused(400), false),
     };
-    Err(Undelivered { failure, is_temporary, pause })
+    Err(Undelivered { failure, is_temporary, pause, deferred: None })
 }
 
 /// The nodes of one network.

@@ -116,6 +116,21 @@ fn a_refusal_says_why_and_one_bad_recipient_does_not_stop_the_others() {
 }
 
 #[test]
+#[ignore = "full tier: waits for a retry"]
+fn a_deferred_recipient_gets_the_page_later_and_a_refused_one_is_a_setup_problem() {
+    let _turn = beside_others();
+    let Some(server) = MailServer::start("plain") else { return };
+    let to = "to=a@example.net&to=greylisted@example.net&to=nobody@example.net";
+    let url = format!("--alert-url=smtp://{}#tls=off&wait=0s&{to}", server.address);
+    let mut bots = mesh_of(&plans_with(3, &[&url]));
+    bots.pop().unwrap().kill();
+    eventually!(secs(90), || server.mails().len() >= 2);
+    let recipients = Vec::from_iter(server.mails().iter().map(|mail| mail["recipients"].clone()));
+    assert_eq!(recipients, [json!(["a@example.net"]), json!(["greylisted@example.net"])]);
+    eventually!(secs(30), || bots[0].ask(&["status"]).1.contains("refused by the mail server"));
+}
+
+#[test]
 #[ignore = "full tier: waits for a minute or more"]
 fn a_server_that_hangs_is_given_up_on() {
     let Some(server) = MailServer::start("starttls") else { return };

@@ -58,7 +58,7 @@ impl AlertReceiver {
             }
             _ => self.post(message, from, version, link).await,
         }?;
-        Ok(Accepted { response: status.to_string(), missed })
+        Ok(Accepted { response: status.to_string(), missed, rest: None })
     }
 
     async fn send_mail(

@@ -2,7 +2,7 @@
 
 mod smtp;
 
-use canary_alerts::Notification;
+use canary_alerts::{Notification, Recipients};
 use canary_core::stable_hash;
 use canary_net::options::{OptionSpec, OptionValue};
 use canary_net::origin::Origin;
@@ -34,6 +34,7 @@ pub(super) const TLS: OptionSpec = OptionSpec::new(
 
 /// Every mail server must accept this many (RFC 5321 section 4.5.3.1.8).
 const RECIPIENTS_MAX: usize = 100;
+const _: () = assert!(RECIPIENTS_MAX <= Recipients::MAX);
 
 /// The settings of an e-mail receiver.
 #[derive(Debug)]
@@ -69,7 +70,12 @@ impl<'a> Mailer<'a> {
     ) -> Result<Accepted, PostError> {
         let mail = self.compose(message, from);
         let mail = mail.map_err(|error| PostError::later("compose", error.to_string()))?;
-        smtp::send(self.server, self.login.as_ref(), &mail, tls, link).await
+        // Reordering `to` isn't an edit, so it mustn't change the positions.
+        let mut sorted = self.to.clone();
+        sorted.sort_by_key(|address| address.to_string().to_ascii_lowercase());
+        let mut to = Vec::from_iter(sorted.into_iter().enumerate());
+        to.retain(|(position, _)| message.retried_for.is_none_or(|of| of.contains(*position)));
+        smtp::send(self.server, self.login.as_ref(), &mail, &to, tls, link).await
     }
 
     /// All mails about an alert reply to one imaginary mail, whose ID any bot can work out. Their

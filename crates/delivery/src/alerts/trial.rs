@@ -34,7 +34,7 @@ impl AlertReceiver {
         node: &NodeName,
         version: &str,
     ) -> Result<Vec<String>, String> {
-        self.send_tests(mesh, node, version).await.map_err(|problem| problem.why)
+        describe(self.send_tests(mesh, node, version).await)
     }
 
     /// Whether this is its name, or else its URL as lists show it.
@@ -60,7 +60,7 @@ impl AlertReceiver {
         mesh: &MeshName,
         node: &NodeName,
         version: &str,
-    ) -> Result<Vec<String>, PostError> {
+    ) -> Result<Vec<Accepted>, PostError> {
         let is_alertmanager = self.protocol == AlertProtocol::Alertmanager;
         let kinds = [MessageKind::Opened, MessageKind::Ended];
         let from = Reporter::new(mesh, node, self.page());
@@ -74,8 +74,7 @@ impl AlertReceiver {
                 }
                 problem
             })?;
-            let missed = answer.missed.iter().map(|why| format!(", but {why}"));
-            answers.push(format!("{}{}", answer.response, missed.collect::<String>()));
+            answers.push(answer);
         }
         Ok(answers)
     }
@@ -131,6 +130,19 @@ async fn test_one(
     let sending = receiver.send_tests(&me.mesh, &me.name, version);
     let result = tokio::time::timeout(TEST_TIMEOUT, sending).await;
     let result = result.unwrap_or_else(|_| Err(PostError::late(TEST_TIMEOUT)));
-    source.record_alert_test(number, result.as_ref().err().map(PostError::failure));
-    TestResult::of(receiver, result.map_err(|problem| problem.why))
+    let failure = match &result {
+        Ok(answers) => answers.iter().find_map(|answer| answer.rest).map(|rest| rest.failure),
+        Err(problem) => Some(problem.failure()),
+    };
+    source.record_alert_test(number, failure);
+    TestResult::of(receiver, describe(result))
+}
+
+fn describe(result: Result<Vec<Accepted>, PostError>) -> Result<Vec<String>, String> {
+    let mut texts = Vec::new();
+    for Accepted { mut response, missed, .. } in result.map_err(|problem| problem.why)? {
+        response.extend(missed.iter().map(|why| format!(", but {why}")));
+        texts.push(response);
+    }
+    Ok(texts)
 }

@@ -1,7 +1,8 @@
 """A mail server for mail.rs. Arguments: ADDRESS PORT starttls|smtps|plain CERTIFICATE KEY MAILBOX.
 
 It appends each mail to MAILBOX as a line of JSON. The recipients `nobody`, `later` and `hang` get
-a refusal, a deferral and no response. Only a plain server accepts mail without a login.
+a refusal, a deferral and no response, and `greylisted` is deferred once. Only a plain server accepts
+mail without a login.
 """
 
 import asyncio
@@ -25,12 +26,17 @@ def authenticate(_server, _session, _envelope, _mechanism, login):
 
 
 class Handler:
+    has_greylisted = False
+
     async def handle_RCPT(self, _server, _session, envelope, recipient, _options):
         match recipient.split("@")[0]:
             case "nobody":
                 return "550 5.1.1 No such user"
             case "later":
                 return "451 4.7.1 Try again later"
+            case "greylisted" if not self.has_greylisted:
+                self.has_greylisted = True
+                return "450 4.2.0 Greylisted"
             case "hang":
                 await asyncio.Event().wait()
         envelope.rcpt_tos.append(recipient)

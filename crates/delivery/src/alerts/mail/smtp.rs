@@ -11,15 +11,17 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
+use canary_alerts::{Recipients, Undelivered};
+use canary_insight::setup::DeliveryFailure;
 use canary_net::origin::Origin;
 use canary_net::tls::Set;
 use canary_net::{Live, Token};
-use lettre::Message;
 use lettre::transport::smtp::Error;
 use lettre::transport::smtp::authentication::{Credentials, Mechanism};
 use lettre::transport::smtp::client::{AsyncSmtpConnection, AsyncTokioStream};
 use lettre::transport::smtp::commands::{Data, Mail, Rcpt, Starttls};
 use lettre::transport::smtp::extension::ClientId;
+use lettre::{Address, Message};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -109,11 +111,12 @@ pub(in crate::alerts) async fn connects(server: &Origin, tls: &Live<Set>, link: 
     true
 }
 
-/// Hands a mail to the server.
+/// Hands a mail to the server. Each recipient in `to` has its position among all [`Recipients`].
 pub(super) async fn send(
     server: &Origin,
     login: Option<&Login>,
     mail: &Message,
+    to: &[(usize, Address)],
     tls: &Live<Set>,
     link: &mut Link,
 ) -> Result<Accepted, PostError> {
@@ -128,7 +131,7 @@ pub(super) async fn send(
         if let Some(login) = login {
             login.present(&mut session).await?;
         }
-        Ok((transfer(&mut session, mail).await?, session))
+        Ok((transfer(&mut session, mail, to).await?, session))
     };
     let sent = timeout(TIMEOUT, sending).await.unwrap_or_else(|_| Err(PostError::late(TIMEOUT)));
     let (accepted, mut session) = sent.inspect_err(|_| link.note_failure(&[peer]))?;
@@ -190,21 +193,23 @@ async fn request_tls(
 async fn transfer(
     session: &mut AsyncSmtpConnection,
     mail: &Message,
+    to: &[(usize, Address)],
 ) -> Result<Accepted, PostError> {
-    let envelope = mail.envelope();
-    let sender = session.command(Mail::new(envelope.from().cloned(), Vec::new())).await;
+    let sender = session.command(Mail::new(mail.envelope().from().cloned(), Vec::new())).await;
     sender.map_err(|error| failure("the sender", &error, None))?;
     let mut refusals = Vec::new();
-    for address in envelope.to() {
+    let mut deferred = Vec::new();
+    for (position, address) in to {
         if let Err(error) = session.command(Rcpt::new(address.clone(), Vec::new())).await {
             let problem = failure(address.as_ref(), &error, None);
             if error.status().is_none() {
                 return Err(problem);
             }
+            deferred.extend(problem.is_temporary.then_some(*position));
             refusals.push(problem);
         }
     }
-    if refusals.len() == envelope.to().len() {
+    if !refusals.is_empty() && refusals.len() == to.len() {
         // A retry is worthwhile if it may reach anyone.
         let temporary = refusals.iter().position(|problem| problem.is_temporary);
         return Err(refusals.swap_remove(temporary.unwrap_or_default()));
@@ -212,7 +217,14 @@ async fn transfer(
     session.command(Data).await.map_err(|error| failure("the mail", &error, None))?;
     let reply = session.message(&mail.formatted()).await;
     let reply = reply.map_err(|error| failure("the mail", &error, None))?;
+    let failure = match refusals.len() > deferred.len() {
+        true => DeliveryFailure::MailRefused,
+        false => DeliveryFailure::MailDeferred,
+    };
+    let deferred = Some(Recipients::from_iter(deferred));
+    let rest = Undelivered { deferred, ..Undelivered::temporary(failure) };
     Ok(Accepted {
+        rest: (!refusals.is_empty()).then_some(rest),
         response: format!("{} {}", reply.code(), words(reply.first_line().unwrap_or_default())),
         missed: refusals.into_iter().map(|problem| problem.why).collect(),
     })
