@@ -1,6 +1,7 @@
 //! One request to a receiver of metrics or alerts, and why it failed.
 
 mod addresses;
+pub(crate) mod secrets;
 
 use std::collections::BTreeMap;
 use std::io;
@@ -22,6 +23,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{timeout, timeout_at};
 
 use self::addresses::ServerAddresses;
+use self::secrets::Secrets;
 
 /// The maximum number of bytes to read from a response body, and the time to wait for the body
 /// after the status was received.
@@ -61,7 +63,7 @@ pub(crate) struct PostError {
     pub(crate) why: String,
     /// The status of the answer, if there was one.
     pub(crate) status: Option<StatusCode>,
-    /// The body of that answer, without the secret parts of the URL.
+    /// The body of that answer, without any secret of the request.
     pub(crate) body: String,
     /// Whether a retry can succeed.
     pub(crate) is_temporary: bool,
@@ -99,8 +101,8 @@ impl PostError {
     }
 
     /// The error for an answer whose status says that the request succeeded, and whose body does not.
-    pub(crate) fn in_body(receiver: &Origin, answer: &Delivered) -> Self {
-        let text = without_secret(receiver, String::from_utf8_lossy(&answer.body).into_owned());
+    pub(crate) fn in_body(request: &Post<'_>, answer: &Delivered) -> Self {
+        let text = request.without_secrets(&String::from_utf8_lossy(&answer.body));
         let why = format!("{}, with an error: {}", answer.status, words(&text));
         Self { status: Some(answer.status), is_temporary: false, ..Self::later("body", why) }
     }
@@ -239,6 +241,8 @@ pub(crate) struct Post<'a> {
     pub(crate) receiver: &'a Origin,
     /// The first token is sent to the receiver.
     pub(crate) credentials: &'a Tokens,
+    /// A token that's in the path or the body instead.
+    pub(crate) other_token: Option<&'a Token>,
     pub(crate) tls: &'a Live<Set>,
     /// The version of this program.
     pub(crate) version: &'a str,
@@ -303,6 +307,18 @@ impl Post<'_> {
         // An answer says more than a failed connection.
         let answered = problems.iter().position(|problem| problem.status.is_some());
         Err(PostError { why, ..problems.swap_remove(answered.unwrap_or(0)) })
+    }
+
+    /// Removes this request's secrets from a text in its response.
+    pub(crate) fn without_secrets(&self, text: &str) -> String {
+        let mut secrets = Secrets::of_url(self.receiver);
+        for token in self.credentials.first().into_iter().chain(self.other_token) {
+            secrets.add(token.reveal());
+        }
+        secrets.add_header(self.credentials.basic());
+        let proxy = Proxy::of(self.receiver);
+        secrets.add_header(outbound::request_target(self.receiver, proxy.as_ref()).1);
+        secrets.hide_in(text)
     }
 
     /// Returns if the proxy is slow, and the receiver accepts a direct connection. Without a tunnel,
@@ -402,11 +418,11 @@ impl Post<'_> {
         if status.is_success() {
             return Ok(Delivered { status, body, missed: Vec::new() });
         }
-        let body = without_secret(receiver, String::from_utf8(body.to_vec()).unwrap_or_default());
+        let body = self.without_secrets(str::from_utf8(&body).unwrap_or_default());
         let why = match moved {
             Some(moved) => format!(
                 "{status}: redirects are not followed; if {} is the receiver, use that URL",
-                words(&moved.to_string())
+                words(&self.without_secrets(&moved.to_string()))
             ),
             None if !body.trim().is_empty() => format!("{status}: {}", words(&body)),
             None => status.to_string(),
@@ -418,19 +434,6 @@ impl Post<'_> {
         let (kind, is_temporary) = (status.to_string(), (self.is_temporary)(status));
         Err(PostError { kind, why, status: Some(status), body, is_temporary, wait, may_be_the_way })
     }
-}
-
-/// Removes a secret path from a response. Some servers repeat the path that they do not know.
-fn without_secret(receiver: &Origin, text: String) -> String {
-    if !receiver.has_secret_path() {
-        return text;
-    }
-    let whole = receiver.path();
-    let (path, query) = whole.split_once('?').unwrap_or((whole, ""));
-    let values = query.split('&').filter_map(|pair| Some(pair.split_once('=')?.1));
-    let secrets = [whole, path].into_iter().chain(values.filter(|value| value.len() >= 4));
-    let secrets = secrets.filter(|secret| secret.len() > 1);
-    secrets.fold(text, |text, secret| text.replace(secret, "(hidden)"))
 }
 
 /// Returns the delay that a receiver requests: a number of seconds or a date (RFC 9110 section

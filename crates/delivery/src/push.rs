@@ -288,6 +288,7 @@ async fn send(
         method: http::Method::POST,
         receiver,
         credentials: &credentials.get(),
+        other_token: None,
         tls,
         version,
         headers: http::HeaderMap::new(),
@@ -310,7 +311,7 @@ async fn send(
             "accepted all samples, but sent a warning"
         };
         tracing::warn!(
-            %receiver, refused, why = words(&why), left_out,
+            %receiver, refused, why = words(&post.without_secrets(&why)), left_out,
             "the metrics receiver {said}"
         );
     }

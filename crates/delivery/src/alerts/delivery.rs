@@ -5,6 +5,7 @@ use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
 use canary_alerts::{MessageKind, Notification};
+use canary_net::Token;
 use canary_net::origin::Origin;
 use http::{HeaderMap, HeaderValue, StatusCode};
 use serde_json::Value;
@@ -106,6 +107,7 @@ impl AlertReceiver {
             method: http::Method::GET,
             receiver: &self.url_with(&path)?,
             credentials: &self.tokens(link).await.ok()?,
+            other_token: None,
             tls: &self.tls,
             version,
             headers: HeaderMap::new(),
@@ -175,6 +177,13 @@ impl AlertReceiver {
         link: &mut Link,
     ) -> Result<Delivered, PostError> {
         let mut tokens = self.tokens(link).await.map_err(unusable)?;
+        // These two take the token in the body or the path, and not in a header.
+        let other_token = match self.protocol {
+            AlertProtocol::PagerDuty | AlertProtocol::Telegram => {
+                std::mem::take(&mut tokens).first().cloned()
+            }
+            _ => None,
+        };
         let mut url = self.request_url();
         let notice = Notice::of(message, from);
         let json =
@@ -192,15 +201,11 @@ impl AlertReceiver {
             AlertProtocol::Discord => json(notice.for_discord()),
             AlertProtocol::GoogleChat => json(notice.for_google_chat()),
             AlertProtocol::PagerDuty => {
-                // The key belongs into the body, and not into a header.
-                let header = std::mem::take(&mut tokens).header();
-                let key = header.as_ref().and_then(|header| header.to_str().ok()?.split_once(' '));
-                json(notice.for_pagerduty(key.map_or("", |(_, key)| key)))
+                json(notice.for_pagerduty(other_token.as_ref().map_or("", Token::reveal)))
             }
             AlertProtocol::Ntfy => notice.for_ntfy(),
             AlertProtocol::Telegram => {
-                // The token belongs in the path, and not in a header.
-                let path = telegram::path(&url, std::mem::take(&mut tokens).first());
+                let path = telegram::path(&url, other_token.as_ref());
                 url = self.url_with(&path.map_err(unusable)?).unwrap_or(url);
                 json(Chat::of(&self.url).map_err(unusable)?.body(&notice))
             }
@@ -216,6 +221,7 @@ impl AlertReceiver {
             method: http::Method::POST,
             receiver: &url,
             credentials: &tokens,
+            other_token: other_token.as_ref(),
             tls: &self.tls,
             version,
             headers,
@@ -228,7 +234,7 @@ impl AlertReceiver {
         };
         let answer = post.send(link).await?;
         if reports_error(&answer.body) {
-            return Err(PostError::in_body(&url, &answer));
+            return Err(PostError::in_body(&post, &answer));
         }
         Ok(answer)
     }

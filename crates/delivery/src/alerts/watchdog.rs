@@ -110,6 +110,7 @@ impl Watchdog {
             method: Method::GET,
             receiver: &self.url,
             credentials: &Tokens::new(token),
+            other_token: None,
             tls: &self.tls,
             version,
             // A proxy must not answer from its cache.
@@ -125,7 +126,7 @@ impl Watchdog {
         let answer = request.send(link).await?;
         // Healthchecks.io answers so, with status 200, about a check that it does not know.
         if reports_error(&answer.body) || answer.body.starts_with(b"OK (not found)") {
-            return Err(PostError::in_body(&self.url, &answer));
+            return Err(PostError::in_body(&request, &answer));
         }
         Ok(answer.status)
     }

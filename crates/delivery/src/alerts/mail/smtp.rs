@@ -27,6 +27,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::client::TlsStream;
 
+use crate::outbound::secrets::Secrets;
 use crate::outbound::{Accepted, Link, PostError, words};
 
 /// The time for a whole session. A slow server may still deliver the mail, so a retry could repeat
@@ -72,15 +73,13 @@ impl Login {
     }
 
     /// A server may quote the command that it refuses.
-    fn hide_in(&self, mut text: String) -> String {
+    fn hide_in(&self, text: &str) -> String {
         let (user, password) = (self.user(), self.password());
-        let plain = BASE64_STANDARD.encode(format!("\0{user}\0{password}"));
-        for secret in [&plain, &BASE64_STANDARD.encode(password), password] {
-            if !secret.is_empty() {
-                text = text.replace(secret, "(hidden)");
-            }
-        }
-        text
+        let mut secrets = Secrets::default();
+        secrets.add(password);
+        secrets.add(&BASE64_STANDARD.encode(password));
+        secrets.add(&BASE64_STANDARD.encode(format!("\0{user}\0{password}")));
+        secrets.hide_in(text)
     }
 }
 
@@ -234,7 +233,7 @@ async fn transfer(
 fn failure(subject: &str, error: &Error, login: Option<&Login>) -> PostError {
     let cause = std::error::Error::source(error).map(ToString::to_string).unwrap_or_default();
     let cause = words(&match login {
-        Some(login) => login.hide_in(cause),
+        Some(login) => login.hide_in(&cause),
         None => cause,
     });
     match error.status() {

@@ -140,3 +140,28 @@ async fn discords_url_for_slack_gets_discords_format_and_keeps_its_digest() {
     receiver.test(&MeshName::default(), &"owl".parse().unwrap(), "1").await.unwrap();
     assert_eq!(got.lock().unwrap()[0].request, "POST /x?thread_id=2&wait=true HTTP/1.1");
 }
+
+#[tokio::test]
+async fn a_token_that_a_receiver_quotes_back_is_hidden() {
+    let (mesh, node) = (MeshName::default(), "owl".parse().unwrap());
+    for (format, token, encoded) in [
+        ("json", "4f9c2e71d0b8", "4f9c"),
+        ("json", "me:4f9c2e71d0b8", "bWU6NGY5"),
+        ("pagerduty", "4f9c2e71d0b8", "4f9c"),
+        ("telegram&chat=1", "12:4f9c2e71d0b8", "4f9c"),
+    ] {
+        for status in ["401 No", "200 OK"] {
+            let (address, _) = mock(move |got| {
+                let (header, body) = (got.headers.get("authorization"), got.json());
+                let quoted = json!(["refused", got.request, header, body["routing_key"]]);
+                format!("{status}\n\n{}", json!({ "error": quoted }))
+            })
+            .await;
+            let file = embed(token.as_bytes());
+            let url = format!("http://{address}/x#format={format}&token-file={file}");
+            let receiver = AlertReceiver::new(&Definition::parse(&url)).unwrap();
+            let why = receiver.test(&mesh, &node, "1").await.unwrap_err();
+            assert!(why.contains("refused") && !why.contains(encoded), "{format}: {why}");
+        }
+    }
+}
