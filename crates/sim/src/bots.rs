@@ -117,7 +117,7 @@ impl Bots {
     /// The routes to a host's pagers, and their settings.
     fn receivers_of(&self, host: HostId) -> (Vec<Route>, Vec<Receiver>) {
         let all = self.pagers.iter().enumerate();
-        let own = all.filter(|(_, pager)| !pager.not_configured.contains(&host));
+        let own = all.filter(|(_, pager)| pager.is_known_to(host));
         own.map(|(pager, of)| (Route { pager, identity: of.form.identity() }, of.receiver()))
             .unzip()
     }

@@ -16,14 +16,17 @@
 mod alert;
 mod company;
 mod draw;
+mod edits;
 mod judge;
 mod listing;
+mod moves;
 mod nights;
 pub mod past;
 mod play;
 mod record;
 #[cfg(test)]
 mod regressions;
+mod rollout;
 mod step;
 mod stories;
 mod storm;
@@ -59,6 +62,7 @@ pub struct Drill {
 #[derive(Clone, Copy, Debug)]
 enum Origin {
     Drawn,
+    Edited,
     Story(&'static str),
 }
 
@@ -78,14 +82,38 @@ pub fn scores() -> Vec<Score> {
 
 /// The scores that apply to a receiver with a filter.
 pub fn filtered_scores() -> Vec<Score> {
-    let kinds = [
+    scores_of(&[
         Kind::Unnamed,
         Kind::NamedLate,
         Kind::NoEnd,
         Kind::ExtraEnd,
         Kind::OtherLabels,
         Kind::ResolvedWhileDown,
-    ];
+    ])
+}
+
+/// The mistakes that count in a drill with edits. An edit repeats open alerts on purpose.
+const AFTER_EDITS: [Kind; 8] = [
+    Kind::Unnamed,
+    Kind::NamedLate,
+    Kind::Untold,
+    Kind::ResolvedWhileDown,
+    Kind::EarlyEnd,
+    Kind::NoEnd,
+    Kind::IdLeftOpen,
+    Kind::OldFormForgotten,
+];
+
+/// The scores of drills with edits.
+pub fn edited_scores() -> Vec<Score> {
+    let mut scores = scores_of(&AFTER_EDITS);
+    let text = "alerts left open at an old destination because every bot restarted";
+    scores.push(Score::new(&Kind::OldFormForgotten.key(), Form::Count, text));
+    scores
+}
+
+/// The scores about pages, and those of these mistakes.
+fn scores_of(kinds: &[Kind]) -> Vec<Score> {
     let mut scores = scores();
     scores.retain(|score| {
         ["named", "named-after", "pages"].contains(&&*score.key)
@@ -106,6 +134,19 @@ impl Drill {
                 draw::pick(rng, &[Chat, CriticalOnly, CriticalOnly, Forgetful, IgnoresOpen]);
         }
         Self { origin: Origin::Drawn, seed, company, steps, is_undiagnosed: false }
+    }
+
+    /// Draws a drill in which an operator edits checks and receivers during the faults. Half of
+    /// them have a receiver with a filter too.
+    pub fn draw_edited(seed: u64) -> Self {
+        let rng = &mut Rng::with_seed(seed ^ 0x65_6469_7473);
+        let mut drill = Self { origin: Origin::Edited, ..Self::draw(seed) };
+        edits::add_services(&mut drill.company, &mut drill.steps, rng);
+        if rng.bool() {
+            drill = drill.filtered();
+        }
+        edits::add(&mut drill.company, &mut drill.steps, rng);
+        drill
     }
 
     /// The same drill with bots whose search returns nothing. Hosts and checks that are down must
@@ -129,18 +170,27 @@ impl Drill {
         self
     }
 
+    fn is_edited(&self) -> bool {
+        self.steps.iter().any(|step| matches!(step, Step::Edit(_)))
+    }
+
     fn judge(&self, record: &Record) -> (Outcome, Vec<Violation>) {
         let mut outcome = Outcome { title: self.company.to_string(), ..Outcome::default() };
         let mut violations = Vec::new();
         let mut lines = record.steps.clone();
         for (receiver, messages) in record.messages.iter().enumerate() {
-            if self.company.team == self.company.team_of(receiver) {
+            if self.is_edited() || self.company.team == self.company.team_of(receiver) {
                 violations.extend(self.judge_receiver(record, receiver, &mut outcome.tally));
             }
             for message in messages {
                 let text = alert::describe(message, &self.company);
                 lines.push((alert::second(message.arrived), format!("  #{receiver} {text}")));
             }
+        }
+        if self.is_edited() {
+            violations.retain(|violation| AFTER_EDITS.contains(&violation.kind));
+            let all = std::mem::take(&mut violations).into_iter();
+            violations.extend(all.filter_map(|found| moves::review(found, &self.company, record)));
         }
         for violation in &violations {
             outcome.tally.count(&violation.kind.key(), 1);
@@ -165,8 +215,12 @@ impl Drill {
         tally.count("pages", naming.pages);
         tally.count("too-many", naming.pages_too_many);
 
+        let mut moved = Vec::new();
+        for successor in moves::successors(record, receiver) {
+            moved.extend(alert::read_alerts(&self.company, record, successor));
+        }
         let judge::Judgement { mut violations, mut pages } =
-            judge::judge(&self.company, record, receiver, &alerts);
+            judge::judge(&self.company, record, receiver, &alerts, &moved);
         for fault in naming.violations.iter().filter_map(|violation| violation.fault) {
             pages.entry(fault).or_default();
         }
@@ -187,9 +241,10 @@ impl Drill {
 impl Trial for Drill {
     fn replay(&self) -> String {
         let mut flag = if self.is_undiagnosed { " --undiagnosed" } else { "" }.to_owned();
-        flag.extend(self.company.team.map(|_| " --filtered"));
+        flag.extend(self.company.team.filter(|_| !self.is_edited()).map(|_| " --filtered"));
         match self.origin {
             Origin::Drawn => format!("--generate 1 --seed {} --pager{flag}", self.seed),
+            Origin::Edited => format!("--generate 1 --seed {} --pager --edited{flag}", self.seed),
             Origin::Story(name) => format!("--story {name} --seed {}{flag}", self.seed),
         }
     }

@@ -98,6 +98,9 @@ struct Args {
     /// With --pager or --story: adds a receiver with a filter, and only judges that one
     #[arg(long)]
     filtered: bool,
+    /// With --pager: edits checks and receivers during the faults
+    #[arg(long, requires = "pager", conflicts_with = "filtered")]
+    edited: bool,
     /// With --generate: draws fabrics with a lossy link or router, and tests the judge of links without bots
     #[arg(long, requires = "generate", conflicts_with_all = ["brief", "transcript", "messages", "healthy", "shapes", "nodes_max", "pager"])]
     fabrics: bool,
@@ -319,7 +322,7 @@ fn sample(args: &Args) -> Result<Option<Sample>, String> {
 fn generated(args: &Args, count: u64) -> Sample {
     let seeds = (0..count).map(|number| args.seed.wrapping_add(number));
     if args.pager {
-        return drills(seeds.map(Drill::draw), args);
+        return drills(seeds.map(if args.edited { Drill::draw_edited } else { Drill::draw }), args);
     }
     if args.past {
         return Sample::new(seeds.map(past::Questions::draw), past::scores());
@@ -348,6 +351,9 @@ fn generated(args: &Args, count: u64) -> Sample {
 
 fn drills(drills: impl Iterator<Item = Drill>, args: &Args) -> Sample {
     let drills = drills.map(|drill| if args.undiagnosed { drill.undiagnosed() } else { drill });
+    if args.edited {
+        return Sample::new(drills, drill::edited_scores());
+    }
     if args.filtered {
         return Sample::new(drills.map(Drill::filtered), drill::filtered_scores());
     }

@@ -140,6 +140,11 @@ impl Pager {
             && !self.unrouted.contains(&host)
     }
 
+    /// Whether a host has it in its settings.
+    pub fn is_known_to(&self, host: HostId) -> bool {
+        !self.not_configured.contains(&host)
+    }
+
     /// Whether it has any open alert.
     pub fn has_open_alert(&self) -> bool {
         !self.inbox.is_empty()

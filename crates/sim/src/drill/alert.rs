@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use canary_alerts::{MessageKind, Notification};
 use canary_core::NodeName;
-use canary_insight::{Culprit, Group, IncidentState, Kind};
+use canary_insight::{Culprit, Group, Id, IncidentState, Kind};
 
 use super::company::Company;
 use super::record::{Fault, Record};
@@ -35,6 +35,10 @@ pub(super) fn second(elapsed: Duration) -> usize {
 impl Alert<'_> {
     fn first(&self) -> &Message {
         self.openings.iter().chain(&self.ends).next().expect("an alert has a message")
+    }
+
+    pub(super) fn id(&self) -> Id {
+        self.first().alert.incident.id
     }
 
     pub(super) fn sender(&self) -> usize {
@@ -83,7 +87,7 @@ pub(super) fn read_alerts<'a>(
     for message in &record.messages[receiver] {
         let id = message.alert.incident.id;
         let is_end = message.alert.kind == MessageKind::Ended;
-        let latest = alerts.iter().rposition(|alert| alert.first().alert.incident.id == id);
+        let latest = alerts.iter().rposition(|alert| alert.id() == id);
         let index = latest.filter(|index| is_end || alerts[*index].ends.is_empty());
         let index = index.unwrap_or_else(|| {
             let fault = if is_end { None } else { fault_of(message, company, record) };
@@ -164,9 +168,10 @@ fn blames(incident: &IncidentState, path: Path, company: &Company) -> bool {
             };
             let address = service.address();
             // The record of an alert has no list of checks. Then its culprit names them.
-            let is_named =
-                incident.checks.is_empty() && incident.culprit.to_string().contains(&*address);
-            is_source && (is_named || incident.checks.contains(&service.check()))
+            let culprit = incident.culprit.to_string();
+            let is_named = incident.checks.is_empty()
+                && (culprit.contains(&*address) || service.has_name_in(&culprit));
+            is_source && (is_named || incident.checks.iter().any(|check| service.has_check(check)))
         }
     }
 }

@@ -126,6 +126,31 @@ impl Service {
         };
         text.parse().expect("the checks are valid")
     }
+
+    /// Its named check, after so many changes of name and of target.
+    pub(super) fn edited(self, names: u8, targets: u8) -> ServiceCheck {
+        let target = match self {
+            Self::Printer => format!("ping:10.9.{targets}.20"),
+            Self::Database => format!("tcp:{}:{}", self.address(), 5432 + u16::from(targets)),
+            Self::Exporter => format!("tcp:{}:{}", self.address(), 9100 + u16::from(targets)),
+            Self::Gateway(_) => return self.check(),
+        };
+        let text = format!("{target}#name={}{names}", self.name_prefix());
+        text.parse().expect("the checks are valid")
+    }
+
+    fn name_prefix(self) -> String {
+        format!("{self:?}-").to_lowercase()
+    }
+
+    /// Whether a text has any of the names from [`Self::edited`].
+    pub(super) fn has_name_in(self, text: &str) -> bool {
+        text.contains(&self.name_prefix())
+    }
+
+    pub(super) fn has_check(self, check: &ServiceCheck) -> bool {
+        *check == self.check() || self.has_name_in(check.as_str())
+    }
 }
 
 pub(super) fn site_name(site: usize) -> char {

@@ -48,6 +48,8 @@ struct Judge<'a> {
     record: &'a Record,
     receiver: usize,
     alerts: &'a [Alert<'a>],
+    /// Those at the pagers that the receiver has led to since.
+    moved: &'a [Alert<'a>],
     judgement: Judgement,
 }
 
@@ -56,9 +58,10 @@ pub(super) fn judge(
     record: &Record,
     receiver: usize,
     alerts: &[Alert<'_>],
+    moved: &[Alert<'_>],
 ) -> Judgement {
     let judgement = Judgement::default();
-    let mut judge = Judge { company, record, receiver, alerts, judgement };
+    let mut judge = Judge { company, record, receiver, alerts, moved, judgement };
     // The other rules are about whole faults, of which a team only hears a part.
     if company.team_of(receiver).is_some() {
         alerts.iter().for_each(|alert| judge.check_ends(alert));
@@ -260,7 +263,10 @@ impl Judge<'_> {
             faults.iter().filter(|of| !alert.is_about_time_before(self.record.faults[**of].began));
         let mut lasting = own.filter_map(|number| moment.impact_of(*number));
         let are_covered = lasting.all(|impact| {
-            let mut others = self.covering(&impact.paths);
+            let moved = self.moved.iter().filter(|other| !other.paths.is_disjoint(&impact.paths));
+            // The same alert at the new pager doesn't take its place.
+            let moved = moved.filter(|other| other.id() != alert.id());
+            let mut others = self.covering(&impact.paths).chain(moved);
             others.any(|other| other.opened() <= at + HANDOVER && at < other.closed())
         });
         if !are_covered {

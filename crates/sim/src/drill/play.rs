@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_alerts::{Decision, Reason};
+use canary_alerts::{Decision, RECEIVERS_MAX, Reason};
 use canary_core::{Config, Failure, Target, Wall};
 use canary_insight::silences::{Silence, severity};
 use canary_insight::{Id, Severity};
@@ -13,7 +13,8 @@ use fastrand::Rng;
 
 use super::company::{Company, STORAGE, Service};
 use super::record::{Fault, ImpactedPaths, Listing, Moment, Record, Stop};
-use super::step::{Damage, Part, Step};
+use super::rollout::Rollout;
+use super::step::{Damage, Edit, Part, Step};
 use super::wiring::{Broken, Path, Wiring};
 use super::{Drill, team};
 use crate::bots::{AdditionalNetwork, Bots, Condition, Pager};
@@ -35,6 +36,8 @@ struct Player<'a> {
     company: &'a Company,
     world: World,
     bots: Bots,
+    /// `None` in a drill without edits.
+    rollout: Option<Rollout>,
     broken: Vec<Broken>,
     /// The end of the latest silence of each part.
     silences: Vec<(Part, usize)>,
@@ -147,6 +150,7 @@ impl<'a> Player<'a> {
         Self {
             company,
             world: main_world(company, seed),
+            rollout: Rollout::new(company, &drill.steps, &bots, seed),
             bots,
             broken: Vec::new(),
             silences: Vec::new(),
@@ -207,11 +211,42 @@ impl<'a> Player<'a> {
                 self.bots.pagers[number].condition = condition;
                 self.moment = None;
             }
+            Step::Edit(edit) => self.edit(edit),
         }
+    }
+
+    fn edit(&mut self, edit: Edit) {
+        let (now, hosts) = (self.now(), self.unpaused());
+        let Some(rollout) = &mut self.rollout else { return };
+        self.record.moves.extend(rollout.edit(edit, now));
+        let first = rollout.apply(&hosts);
+        self.rewire();
+        first.into_iter().for_each(|host| self.install(host));
+    }
+
+    fn spread_edits(&mut self) {
+        let Some(mut rollout) = self.rollout.take() else { return };
+        let updated = rollout.spread(&self.unpaused(), &self.wiring().sides());
+        self.rollout = Some(rollout);
+        updated.into_iter().for_each(|host| self.install(host));
+    }
+
+    fn install(&mut self, host: usize) {
+        if let Some(rollout) = &self.rollout {
+            rollout.install(host, self.company, &mut self.world, &mut self.bots);
+            self.moment = None;
+        }
+    }
+
+    fn unpaused(&self) -> Vec<usize> {
+        let mut hosts = self.running();
+        hosts.retain(|host| !self.world.is_paused(HostId(*host)));
+        hosts
     }
 
     fn pass(&mut self, seconds: usize) {
         for _ in 0..seconds {
+            self.spread_edits();
             if self.silences.iter().any(|(_, until)| *until == self.now()) {
                 self.moment = None;
             }
@@ -244,9 +279,8 @@ impl<'a> Player<'a> {
         let Some(before) = self.decisions.take() else { return };
         let mut decisions = BTreeSet::new();
         for host in self.running() {
-            let receivers = 0..self.company.receivers.len();
             let Some(monitor) = self.bots.monitor(HostId(host)) else { continue };
-            for receiver in receivers {
+            for receiver in 0..RECEIVERS_MAX {
                 for Decision { component, reason } in monitor.decisions(receiver) {
                     let reason = match reason {
                         Reason::WaitingUntil(_, wait) => format!("Waiting({wait:?})"),
@@ -312,15 +346,14 @@ impl<'a> Player<'a> {
         let mut senders = Vec::new();
         let mut witnesses = Vec::new();
         for pager in &self.bots.pagers {
-            let mut hosts = self.running();
-            hosts.retain(|host| {
-                pager.accepts(HostId(*host)) && !self.world.is_paused(HostId(*host))
-            });
+            let mut hosts = self.unpaused();
+            hosts.retain(|host| pager.accepts(HostId(*host)) && pager.is_known_to(HostId(*host)));
             senders.push(hosts);
             let mut hosts = free_bots.clone();
             hosts.retain(|host| {
                 pager.condition == Condition::Working
                     && pager.loss(HostId(*host)) == 0.0
+                    && pager.is_known_to(HostId(*host))
                     && !self.is_silenced(*host)
             });
             witnesses.push(hosts);
@@ -396,7 +429,10 @@ impl<'a> Player<'a> {
             for service in company.services_of(host) {
                 let is_lost = wiring.loss(Path::Check(host, service)) == 1.0;
                 let failure = is_lost.then_some(Failure::Timeout);
-                self.world.fail_service(HostId(host), &service.check(), failure);
+                let edited = self.rollout.iter().flat_map(|rollout| rollout.all_checks(service));
+                for check in edited.chain([service.check()]) {
+                    self.world.fail_service(HostId(host), &check, failure);
+                }
             }
             for (pager, receiver) in self.bots.pagers.iter_mut().zip(&company.receivers) {
                 pager.set_loss(HostId(host), wiring.loss_to(receiver.attachment, host));
@@ -413,6 +449,7 @@ impl<'a> Player<'a> {
 
     fn start(&mut self, host: usize) {
         let seeds: Vec<_> = self.company.join_targets(host).into_iter().map(HostId).collect();
+        self.install(host);
         self.bots.start(&mut self.world, HostId(host), &seeds);
         self.moment = None;
     }
@@ -476,7 +513,8 @@ impl<'a> Player<'a> {
         for device in company.device_services() {
             let is_behind = company.devices.is_some_and(|site| part == Part::Uplink(site));
             if is_behind || part == Part::Device(device) {
-                covers.push(device.check().to_string());
+                let edited = self.rollout.as_ref().map(|of| of.check(self.running()[0], device));
+                covers.push(edited.unwrap_or_else(|| device.check()).to_string());
             }
         }
         covers

@@ -24,8 +24,17 @@ pub(super) struct Record {
     /// Those of all bots, before each step and at the end.
     pub(super) listings: Vec<Listing>,
     pub(super) stops: Vec<Stop>,
+    pub(super) moves: Vec<Move>,
     /// Each step and each new incident in words, with its second.
     pub(super) steps: Vec<(usize, String)>,
+}
+
+/// An edit that makes a receiver lead to another pager.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Move {
+    pub(super) at: usize,
+    pub(super) from: usize,
+    pub(super) to: usize,
 }
 
 /// The messages to one receiver that one bot has listed.

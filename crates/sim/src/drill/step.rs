@@ -62,6 +62,31 @@ pub(super) enum Step {
     SilenceWarning(Part, usize),
     /// The receiver with this number changes its condition.
     Receiver(usize, Condition),
+    /// An operator applies a new mesh file on any host.
+    Edit(Edit),
+}
+
+/// One change to the mesh file. A receiver's number is that of its first pager.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Edit {
+    CheckName(Service),
+    /// The check gets another port or address of the same service.
+    CheckTarget(Service),
+    Receiver {
+        number: usize,
+        change: Change,
+        /// The pager that it leads to from now on, if that's another one.
+        moves_to: Option<usize>,
+    },
+}
+
+/// What's new about a receiver.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Change {
+    Secret,
+    Server,
+    /// The URL keeps its host.
+    NameAndPath,
 }
 
 impl Part {
@@ -135,6 +160,7 @@ impl Step {
                 format!("silence the warning about {} for {seconds} s", part.describe(company))
             }
             Self::Receiver(number, condition) => format!("receiver {number}: {condition:?}"),
+            Self::Edit(edit) => format!("edit {edit:?}"),
         })
     }
 }

@@ -76,9 +76,10 @@ impl Victim {
     fn is_named_by(self, end: &IncidentState, company: &Company) -> bool {
         let (host, is_of_storage) = match self {
             Self::Check(service) => {
-                let check = service.check();
                 let Culprit::Target(names) = &end.culprit else { return false };
-                return end.checks.contains(&check) || names.contains(check.as_str());
+                return end.checks.iter().any(|check| service.has_check(check))
+                    || names.contains(service.check().as_str())
+                    || service.has_name_in(names);
             }
             Self::Host(host) => (host, false),
             Self::Port(host) => (host, true),
@@ -289,7 +290,7 @@ impl Judge<'_> {
     }
 
     /// Whether an outage ended while its page waited for a batch, and a later message has its name. If
-    /// nothing else is down, that is a late report, which a receiver of only critical alerts doesn't get.
+    /// nothing else is down, that is a late report, which a receiver of only critical alerts may not get.
     fn is_settled_in_storm(&self, outage: &Outage) -> bool {
         let named_within = self.named_within(outage);
         if named_within == NAMED_WITHIN || self.over_at(outage) > outage.since + named_within {
@@ -301,7 +302,11 @@ impl Judge<'_> {
         };
         let mut later = self.pages.iter().filter(|page| page.arrived() > outage.since);
         self.company.receivers[self.receiver].behaviour == Behaviour::CriticalOnly
-            || later.any(|page| page.message.alert.incident.text.summary.contains(&name))
+            || later.any(|page| {
+                let summary = &page.message.alert.incident.text.summary;
+                summary.contains(&name)
+                    || matches!(outage.victim, Victim::Check(of) if of.has_name_in(summary))
+            })
     }
 
     /// The position of the page whose alert a check may join. The same fault must have broken it.

@@ -31,6 +31,8 @@ pub enum Kind {
     ListedUnsent,
     /// A receiver ignores a page, because bots without a data directory have left its id open.
     IdLeftOpen,
+    /// An edit has moved a receiver, and all bots that knew its old form restarted before the end.
+    OldFormForgotten,
     /// An alert was open long after the repair.
     Stuck,
     /// A page blames nothing that was broken.

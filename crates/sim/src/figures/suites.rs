@@ -27,7 +27,7 @@ pub struct Suite {
 }
 
 /// All suites. Those that are fast come first.
-pub const SUITES: [Suite; 15] = [
+pub const SUITES: [Suite; 16] = [
     Suite {
         name: "stories",
         seed: 1,
@@ -69,6 +69,15 @@ pub const SUITES: [Suite; 15] = [
         cases: |seed| {
             let drills = (seed..seed + 300).map(|seed| Drill::draw(seed).filtered());
             Sample::new(drills, drill::filtered_scores())
+        },
+    },
+    Suite {
+        name: "edits",
+        seed: 760_000,
+        is_drawn: false,
+        checked: 40,
+        cases: |seed| {
+            Sample::new((seed..seed + 300).map(Drill::draw_edited), drill::edited_scores())
         },
     },
     Suite {
