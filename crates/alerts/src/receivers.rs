@@ -89,7 +89,7 @@ impl Alerts {
             });
             outbox.update(receiver.clone());
             if is_new && let Some(old) = old_form(receiver, &mut before) {
-                outbox.scheduler.inherit(&mut old.scheduler);
+                outbox.succeed(old);
             }
             self.outboxes.push(outbox);
         }
@@ -211,7 +211,7 @@ impl Alerts {
         let position = self.outboxes.iter().position(|outbox| outbox.number == receiver)?;
         let (earlier, rest) = self.outboxes.split_at_mut(position);
         let (outbox, later) = rest.split_first_mut()?;
-        let others = other_receivers(&outbox.receiver, earlier.iter().chain(&*later));
+        let others = other_receivers(outbox, earlier.iter().chain(&*later));
         self.down.update(inputs);
         outbox.next_request(inputs, &self.down, &others, &self.mesh_id)
     }
@@ -344,15 +344,16 @@ fn old_form<'a>(new: &Receiver, removed: &'a mut [Outbox]) -> Option<&'a mut Out
 }
 
 fn other_receivers<'a>(
-    own: &Receiver,
+    own: &Outbox,
     outboxes: impl Iterator<Item = &'a Outbox>,
 ) -> OtherReceivers<'a> {
     let mut others = OtherReceivers::default();
     for outbox in outboxes {
         others.all.push(&outbox.scheduler.ledger);
-        if !outbox.is_removed() && outbox.receiver.resembles(own) {
+        let is_similar = outbox.is_form_of(own) || outbox.receiver.server == own.receiver.server;
+        if is_similar && !outbox.is_removed() {
             others.similar.push(&outbox.scheduler.ledger);
-            others.has_successor |= outbox.receiver.has_name_of(own);
+            others.has_successor |= outbox.is_form_of(own);
         }
     }
     others

@@ -81,15 +81,11 @@ impl Receiver {
         self.name.is_some() && self.name == other.name
     }
 
-    /// Whether both may lead to the same destination. There's no way to find out.
-    pub(crate) fn resembles(&self, other: &Self) -> bool {
-        self.has_name_of(other) || self.server == other.server
-    }
-
     /// Whether this looks like an edit of `old`, and can take over its alerts.
     pub(crate) fn can_succeed(&self, old: &Self) -> bool {
         let hears_the_same = self.filter == old.filter && self.selection == old.selection;
-        self.kind == old.kind && (self.has_name_of(old) || self.resembles(old) && hears_the_same)
+        self.kind == old.kind
+            && (self.has_name_of(old) || self.server == old.server && hears_the_same)
     }
 
     /// The name of the receiver's ledger file. Adding other receivers doesn't change it.
@@ -114,6 +110,8 @@ fn file_name(id: u64) -> String {
 pub(crate) struct Outbox {
     /// The number by which the driver knows it.
     pub(crate) number: usize,
+    /// The number of the receiver's first form, which all its later ones share.
+    pub(crate) origin: usize,
     pub(crate) receiver: Receiver,
     /// See [`NotificationRecord::receiver`].
     pub(crate) key: u64,
@@ -162,6 +160,7 @@ impl Outbox {
     pub(crate) fn new(number: usize, receiver: Receiver) -> Self {
         Self {
             number,
+            origin: number,
             key: receiver.id,
             finished: Vec::new(),
             scheduler: AlertScheduler::with_slot(Slot::default(), receiver.filter, receiver.kind),
@@ -180,6 +179,17 @@ impl Outbox {
             self.stored = Latest::default();
         }
         self.receiver = receiver;
+    }
+
+    /// Continues where an `old` form of the receiver left off.
+    pub(crate) fn succeed(&mut self, old: &mut Self) {
+        self.origin = old.origin;
+        self.scheduler.inherit(&mut old.scheduler);
+    }
+
+    /// Whether it's a form of the same receiver, however many edits apart.
+    pub(crate) fn is_form_of(&self, other: &Self) -> bool {
+        self.origin == other.origin || self.receiver.has_name_of(&other.receiver)
     }
 
     /// Gives it its place among this bot's receivers.

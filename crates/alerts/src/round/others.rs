@@ -12,7 +12,7 @@ pub(crate) struct OtherReceivers<'a> {
     pub(crate) all: Vec<&'a Ledger>,
     /// Those in the settings that may lead to the same destination as this one.
     pub(crate) similar: Vec<&'a Ledger>,
-    /// Whether one in the settings has this receiver's name.
+    /// Whether one in the settings is a later form of this receiver.
     pub(crate) has_successor: bool,
 }
 

@@ -51,7 +51,9 @@ fn a_new_destination_gets_the_open_alert_and_both_get_the_resolution() {
             let case = format!("{edited:?}, {gap} s apart");
             let mut mesh = alerted(seed);
             mesh.edit_receiver(gap, 1, edited.clone());
-            assert_eq!(mesh.kinds_by_receiver(1200), [vec![], vec![Opened]], "{case}");
+            // The bots give up on an old form after 15 minutes, but not while its fault lasts.
+            let seconds = if gap == 0 { 1000 } else { 120 };
+            assert_eq!(mesh.kinds_by_receiver(seconds), [vec![], vec![Opened]], "{case}");
             mesh.set_database(None);
             assert_eq!(mesh.kinds_by_receiver(300), [[Ended], [Ended]], "{case}");
             let mut all = mesh.bots.pagers.iter().flat_map(|pager| &pager.confirmed);
@@ -130,4 +132,13 @@ fn a_corrected_receiver_hears_of_the_outage_that_it_missed() {
     mesh.pass(120);
     mesh.edit_receiver(0, 1, form("oncall", 2, 2, 0));
     assert_eq!(mesh.kinds_by_receiver(300), [vec![], vec![Opened, Ended]]);
+}
+
+#[test]
+fn the_first_form_waits_for_the_repair_however_many_edits_follow() {
+    let mut mesh = alerted(1);
+    mesh.edit_receiver(0, 0, form("oncall", 2, 2, 0));
+    mesh.pass(30);
+    mesh.edit_receiver(0, 0, form("renamed", 2, 3, 0));
+    assert!(mesh.pass(180).iter().all(|message| message.alert.kind == Opened));
 }
