@@ -93,7 +93,7 @@ pub fn filtered_scores() -> Vec<Score> {
 }
 
 /// The mistakes that count in a drill with edits. An edit repeats open alerts on purpose.
-const AFTER_EDITS: [Kind; 8] = [
+const AFTER_EDITS: [Kind; 7] = [
     Kind::Unnamed,
     Kind::NamedLate,
     Kind::Untold,
@@ -101,14 +101,23 @@ const AFTER_EDITS: [Kind; 8] = [
     Kind::EarlyEnd,
     Kind::NoEnd,
     Kind::IdLeftOpen,
-    Kind::OldFormForgotten,
 ];
 
 /// The scores of drills with edits.
 pub fn edited_scores() -> Vec<Score> {
     let mut scores = scores_of(&AFTER_EDITS);
-    let text = "alerts left open at an old destination because every bot restarted";
-    scores.push(Score::new(&Kind::OldFormForgotten.key(), Form::Count, text));
+    for (kind, text) in [
+        (
+            Kind::OldFormForgotten,
+            "alerts left open at an old destination after every bot restarted",
+        ),
+        (
+            Kind::OldFormUntold,
+            "outages not sent to an old destination that only a smaller side has",
+        ),
+    ] {
+        scores.push(Score::new(&kind.key(), Form::Count, text));
+    }
     scores
 }
 

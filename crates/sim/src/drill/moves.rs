@@ -34,9 +34,21 @@ pub(super) fn review(
         Kind::NoEnd if company.hosts().all(|host| has_restarted(host, moved.at, record)) => {
             violation.kind = Kind::OldFormForgotten;
         }
+        Kind::Unnamed | Kind::Untold if has_larger_side_moved(&violation, record) => {
+            violation.kind = Kind::OldFormUntold;
+        }
         _ => {}
     }
     Some(violation)
+}
+
+/// Whether a larger side than any that has the old pager reaches a later one. That side decides
+/// what's down for the receiver, and the later pager is judged by it.
+fn has_larger_side_moved(violation: &Violation, record: &Record) -> bool {
+    let moment = record.moment(violation.at);
+    let size = moment.best_sender(violation.receiver).map(|host| moment.side_size(host));
+    let later = successors(record, violation.receiver).into_iter();
+    later.filter_map(|pager| moment.best_sender(pager)).any(|of| Some(moment.side_size(of)) > size)
 }
 
 /// Whether a bot sent a resolution in the second of the violation, or one arrived then.

@@ -33,6 +33,8 @@ pub enum Kind {
     IdLeftOpen,
     /// An edit has moved a receiver, and all bots that knew its old form restarted before the end.
     OldFormForgotten,
+    /// Only a smaller side still has a receiver's old form, and the old pager lacks its view.
+    OldFormUntold,
     /// An alert was open long after the repair.
     Stuck,
     /// A page blames nothing that was broken.
