@@ -2,3 +2,4 @@
 
 pub(crate) mod journal;
 pub(crate) mod overview;
+pub(crate) mod victims;

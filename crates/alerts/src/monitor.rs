@@ -22,6 +22,7 @@ use canary_core::{NodeName, Now, RowEntry, Snapshot, Time, Topic, Wall};
 use canary_insight::clock::advanced;
 use canary_insight::setup::DeliveryFailure;
 use canary_insight::silences::Silence;
+use canary_insight::silences::victims::{Victim, Victims};
 use canary_insight::{
     Assessment, BASELINE_LOSS_FILE, Id, NetworkView, NotificationRecord, Observation, Observer,
     ObserverInput, ObserverOutput, Output, Restored, WaitingFinding,
@@ -32,6 +33,7 @@ use self::check_edits::{CHECK_EDITS_FILE, EditLog};
 use self::lists::{RESTARTS_FILE, RestartList, SILENCES_FILE, SilenceList};
 use self::windows::{Window, Windows};
 use crate::audit::overview::AlertOverview;
+use crate::audit::victims::Faults;
 use crate::delivery::outbox::Receiver;
 use crate::delivery::sender::{Answer, Request};
 use crate::delivery::watchdog::{Watchdog, WatchdogCall, WatchdogState};
@@ -155,6 +157,7 @@ impl Monitor {
         let assessment = &observation.main.assessment;
         let now = advanced(assessment.now, main.now.time);
         self.outputs.extend(outputs);
+        self.silences.end_recovered(assessment, &self.alerts.down, main);
         self.outputs.extend(self.silences.store(now));
         self.outputs.extend(self.baselines.update(main));
         self.alerts.exchange(main, now, &mut self.outputs);
@@ -275,6 +278,20 @@ impl Monitor {
         self.latest.as_ref().map(|latest| self.alerts.overview(main, latest)).unwrap_or_default()
     }
 
+    /// The number of each receiver at which this alert is open, and what the alert names there.
+    pub fn alert_victims(&self, id: Id, main: &Snapshot) -> Vec<(usize, Vec<Victim>)> {
+        let Some(assessment) = &self.latest else { return Vec::new() };
+        let victims = &Victims::new(main);
+        let faults = Faults { down: &self.alerts.down, assessment, snapshot: main, victims };
+        let mut named = Vec::new();
+        for outbox in self.alerts.outboxes.iter().filter(|outbox| !outbox.is_removed()) {
+            for alert in outbox.scheduler.ledger.alerts().filter(|of| of.id == id && of.is_open) {
+                named.push((outbox.number, faults.named_by(alert, &outbox.receiver.selection)));
+            }
+        }
+        named
+    }
+
     /// All bots' notifications that are new since the last call with the same `cursor`. Start with 0.
     pub fn new_notifications(&self, cursor: &mut u64) -> Vec<NotificationRecord> {
         self.alerts.journal.added_since(cursor)
@@ -291,7 +308,7 @@ impl Monitor {
 
     /// The silences of the main mesh, including the next occurrence of each maintenance window.
     pub fn silences(&self) -> Vec<Silence> {
-        let mut all = self.silences.silences.all();
+        let mut all = self.silences.silences.in_force();
         self.windows.add_to(&mut all);
         all
     }

@@ -50,7 +50,7 @@ pub(crate) struct Alerts {
     /// The receivers in the settings.
     configured: Vec<Receiver>,
     next_number: usize,
-    down: Down,
+    pub(crate) down: Down,
     list: ReceiverList,
     mesh_id: Agreement,
     pub(crate) journal: Journal,

@@ -7,9 +7,10 @@ use std::time::Duration;
 use canary_alerts::{AlertCounts, AlertOverview};
 use canary_core::{Detail, MemberView, NodeName, NotRemoved};
 use canary_delivery::AlertSource;
-use canary_insight::NotificationRecord;
 use canary_insight::rollout::Stamp;
 use canary_insight::silences::Silence;
+use canary_insight::silences::victims::Victim;
+use canary_insight::{Id, NotificationRecord};
 use canary_net::Boxed;
 use canary_queries::HistorySource;
 use canary_queries::json::{Event, MeshFile, Revision, RevisionChanges};
@@ -58,6 +59,11 @@ pub trait Source: HistorySource + AlertSource {
 
     /// See [`canary_alerts::Monitor::new_notifications`].
     fn new_notifications(&self, _cursor: &mut u64) -> Vec<NotificationRecord> {
+        Vec::new()
+    }
+
+    /// See [`canary_alerts::Monitor::alert_victims`].
+    fn alert_victims(&self, _id: Id) -> Vec<(usize, Vec<Victim>)> {
         Vec::new()
     }
 

@@ -35,6 +35,7 @@ use canary_delivery::AlertSource;
 use canary_delivery::push::counts::Counts;
 use canary_delivery::push::{Push, PushProtocol};
 use canary_insight::silences::Silence;
+use canary_insight::silences::victims::Victim;
 use canary_insight::{Assessment, Insight};
 use canary_net::{Guard, Live, Token, Tokens};
 use canary_queries::{HistorySource, MeshSource};
@@ -63,6 +64,8 @@ struct Mesh {
     replaced: Mutex<Vec<&'static str>>,
     silences: Mutex<Vec<Silence>>,
     expired_silences: Mutex<Vec<Silence>>,
+    /// What the one open alert names at each receiver.
+    told: Mutex<Vec<(usize, Vec<Victim>)>>,
     has_broken_disk: AtomicBool,
 }
 
@@ -120,6 +123,10 @@ impl Source for Mesh {
         Box::pin(async { Ok(()) })
     }
 
+    fn alert_victims(&self, _id: canary_insight::Id) -> Vec<(usize, Vec<Victim>)> {
+        self.told.lock().unwrap().clone()
+    }
+
     fn has_expired_silence(&self, id: u32) -> bool {
         self.expired_silences.lock().unwrap().iter().any(|silence| silence.id == id)
     }
@@ -175,6 +182,7 @@ impl Mesh {
             replaced,
             silences: Mutex::default(),
             expired_silences: Mutex::default(),
+            told: Mutex::default(),
             has_broken_disk: AtomicBool::new(false),
         })
     }

@@ -17,7 +17,8 @@ use canary_insight::networks::silences_in;
 use canary_insight::roll::NETWORKS_MAX;
 use canary_insight::setup::DeliveryFailure;
 use canary_insight::silences::Silence;
-use canary_insight::{Assessment, NotificationRecord};
+use canary_insight::silences::victims::Victim;
+use canary_insight::{Assessment, Id, NotificationRecord};
 use canary_net::{Boxed, Guard};
 use canary_node::{Direction, Kind, OperatorAction, Reader};
 use canary_queries::{
@@ -387,6 +388,10 @@ impl Source for ReaderSource {
             std::thread::Builder::new().name("names".to_owned()).spawn(look_up).ok()?;
             name.await.ok()?.filter(|name| *name != address.to_string())
         })
+    }
+
+    fn alert_victims(&self, id: Id) -> Vec<(usize, Vec<Victim>)> {
+        self.explained.driver.call(|monitor, main| monitor.alert_victims(id, main))
     }
 
     fn alert_overview(&self) -> AlertOverview {

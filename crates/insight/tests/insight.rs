@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used)]
 
+mod acknowledgements;
 mod assessment;
 mod cluster;
 mod convergence;

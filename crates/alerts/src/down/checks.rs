@@ -14,6 +14,7 @@ use canary_insight::service_check::{
     POD_CHANGE_MAX, SpareServers, Successes, join_node_ports, leave_out_unable_hosts,
 };
 use canary_insight::silences::ActiveSilences;
+use canary_insight::silences::entries::Fault;
 
 use super::{Attempts, Exception, Failing, Inputs, Readings, Suppression, Working};
 use crate::types::component::Component;
@@ -86,7 +87,8 @@ pub(super) fn read(
         checks.iter().any(|(check, by)| is_changing_dns_pod(check, by, main));
     let spares = SpareServers::new(&checks);
     for severity in Severity::ALL {
-        let silences = ActiveSilences::new(silences, severity, main, assessment.now);
+        let silences =
+            ActiveSilences::new(silences, Fault::of_check(severity), main, assessment.now);
         for (check, by) in &checks {
             let mut results = Results::new(check, by, severity, &spares, inputs);
             let is_lookup = matches!(check.kind(), CheckKind::NameServer | CheckKind::Dns);
@@ -246,9 +248,10 @@ impl<'a> Results<'a> {
             return Some(Suppression::Exception(Exception::SilencedSide));
         }
         let mut unsilenced = self.failed.clone();
-        unsilenced.retain(|one| silences.of_node(one.host).is_none());
+        unsilenced.retain(|one| silences.of_result(self.check, one.host).is_none());
         let Some(since) = self.failing_since(&unsilenced) else {
-            let silence = self.failed.iter().find_map(|one| silences.of_node(one.host));
+            let silence =
+                self.failed.iter().find_map(|one| silences.of_result(self.check, one.host));
             return silence.map(Suppression::Silence);
         };
         self.exception_of_pod(since, main).map(Suppression::Exception)
@@ -271,7 +274,7 @@ impl<'a> Results<'a> {
     fn silence(&self, name: &str, silences: &ActiveSilences<'_>) -> Option<Suppression> {
         let mut silence = None;
         for one in self.failed.iter().filter(|one| zone(one.host) == name) {
-            silence = Some(silences.of_node(one.host)?);
+            silence = Some(silences.of_result(self.check, one.host)?);
         }
         silence.map(Suppression::Silence)
     }

@@ -5,6 +5,7 @@ use canary_insight::cluster::Clusters;
 use canary_insight::limits::{CHECKS_READ, REPAIR_KNOWN_WITHIN};
 use canary_insight::networks::silences_in;
 use canary_insight::roll::Participant;
+use canary_insight::silences::entries::Fault;
 use canary_insight::silences::{ActiveSilences, Silence};
 use canary_insight::{DeliveryEntry, Pairs, Severity};
 
@@ -58,7 +59,7 @@ impl Network<'_> {
         }
         let silences = ActiveSilences::new(
             self.silences,
-            Severity::Critical,
+            Fault::of_paths(Severity::Critical),
             self.snapshot,
             inputs.assessment.now,
         );

@@ -8,8 +8,12 @@ use base64::engine::general_purpose::STANDARD;
 use canary_core::{Instance, Now, RowEntry, Snapshot, Time, Topic};
 use canary_insight::clock::apart;
 use canary_insight::restarts::Restarts;
+use canary_insight::silences::recoveries::Recoveries;
 use canary_insight::silences::{Silence, Silences};
-use canary_insight::{Latest, Output};
+use canary_insight::{Assessment, Latest, Output};
+
+use crate::audit::victims::unrecovered;
+use crate::down::Down;
 
 pub(super) const SILENCES_FILE: &str = "silences";
 pub(super) const RESTARTS_FILE: &str = "restarts";
@@ -21,6 +25,7 @@ const EXCHANGE_PAUSE_MAX: Duration = Duration::from_secs(2);
 #[derive(Debug, Default)]
 pub(super) struct SilenceList {
     pub(super) silences: Silences,
+    recoveries: Recoveries,
     published: Latest<Option<BTreeSet<(u32, bool)>>>,
     stored: Latest<Vec<Silence>>,
     stored_at: Option<Now>,
@@ -41,6 +46,13 @@ impl SilenceList {
     pub(super) fn has_stored(&self, id: u32, is_ended: bool) -> bool {
         let mut stored = self.stored.value().iter().filter(|one| one.id == id);
         stored.any(|one| one.ended.is_some() || !is_ended) || self.silences.has_expired(id)
+    }
+
+    /// Ends the acknowledgements of faults that are over.
+    pub(super) fn end_recovered(&mut self, assessment: &Assessment, down: &Down, main: &Snapshot) {
+        self.recoveries.update(&mut self.silences, assessment, main, |victims| {
+            unrecovered(down, victims, main.now.time)
+        });
     }
 
     /// Exchanges silences with the other bots.

@@ -3,7 +3,8 @@
 use canary_core::reach::RuleKind;
 use canary_core::{BUCKETS_SECONDS, Record, Snapshot, Status, Unmeasured};
 use canary_insight::setup::{self, ProblemKind};
-use canary_insight::silences::{covers_node, severity};
+use canary_insight::silences::entries::Fault;
+use canary_insight::silences::{Silence, covers_node};
 use canary_insight::{Coverage, IncidentState, Kind, Severity};
 
 use super::{Nodes, Scrape, counters, gauges, histograms};
@@ -198,9 +199,10 @@ pub(super) fn planned(scrape: &Scrape, out: &mut Exposition) {
     let left = snapshot.nodes().filter(|member| member.status == Status::Left);
     let members = scrape.reported(&everyone).filter(|member| member.status != Status::Left);
     for node in members.chain(left).map(|member| &member.record).chain([&snapshot.me]) {
-        let highest = Severity::ALL.into_iter().filter(|fault| {
-            let mut entries = active().flat_map(|silence| severity::covering(silence, *fault));
-            entries.any(|entry| covers_node(entry, node))
+        let highest = Severity::ALL.into_iter().filter(|severity| {
+            let fault = Fault::of_paths(*severity);
+            let mut entries = active().flat_map(Silence::entries);
+            entries.any(|entry| entry.covers(fault, &[]) && covers_node(entry.name, node))
         });
         let series = (vec![("node", node.name.as_str())], 1.0);
         match highest.max() {

@@ -1,6 +1,8 @@
 //! Tests who may change the mesh, who is recorded for it, and what a repeated request does.
 
 use axum::extract::ConnectInfo;
+use canary_insight::Severity;
+use canary_insight::silences::entries::Fault;
 use serde_json::json;
 
 use super::*;
@@ -147,4 +149,30 @@ async fn a_silence_starts_at_its_minute_although_the_clocks_drift() {
     let listed = api.get("/api/v2/silences").await;
     let from = listed["silences"][0]["from"].as_str().unwrap();
     assert!(from.starts_with("2023-11-15T06:00:00"), "{from}");
+}
+
+#[tokio::test]
+async fn an_id_covers_what_its_receivers_were_told_and_needs_no_duration() {
+    const ID: &str = "42ceebe991fc33d1";
+    let node = |name: &str| {
+        vec![Victim::of_node(&name.parse().unwrap(), None, Fault::of_paths(Severity::Critical))]
+    };
+    for (told, fields, status) in [
+        (["duck", "duck"], json!({ "covers": [ID], "duration": null }), 201),
+        (["duck", "duck"], json!({ "covers": [ID] }), 201),
+        (["duck", "goose"], json!({ "covers": [ID] }), 422),
+        (["duck", "duck"], json!({ "covers": [ID], "receiver": "nobody" }), 422),
+        (["duck", "duck"], json!({ "covers": [ID, "goose"], "duration": null }), 422),
+        (["duck", "duck"], json!({ "covers": [ID], "duration": null, "from": "+1h" }), 422),
+    ] {
+        let api = with_operator();
+        *api.mesh.told.lock().unwrap() = told.into_iter().map(node).enumerate().collect();
+        let headers = [("authorization", OPERATOR)];
+        let (got, body) = silence(&api, STRANGER, &headers, fields.clone()).await;
+        assert_eq!(got, status, "{told:?} {fields}: {body}");
+        if status == 201 {
+            assert_eq!(body["covers"], json!(["duck"]));
+            assert_eq!(body["ends_at_recovery"] == true, fields.get("duration").is_some());
+        }
+    }
 }

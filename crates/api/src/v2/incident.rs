@@ -6,13 +6,16 @@ pub(super) mod search;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use axum::Extension;
 use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::extract::{Path, Query, State};
 use axum::response::Response;
 use canary_core::check_path::has_path;
 use canary_core::{Snapshot, Wall};
+use canary_delivery::alerts::Receivers;
 use canary_delivery::runbook::Runbook;
 use canary_history::when;
+use canary_insight::silences::entries;
 use canary_queries::incidents::search::{Found, Which};
 use canary_queries::json::{ChartSubject, Incident, IncidentRecord, Occurrence, time};
 use canary_queries::reading::{Reading, SMALL_QUERY};
@@ -29,7 +32,7 @@ use self::search::find;
 use super::period::time_of;
 use super::questions::Questions;
 use super::response::{ApiError, answer};
-use super::silences::victims;
+use super::silences::victims::{self, Meaning};
 use crate::source::Source;
 use crate::state::Api;
 
@@ -81,6 +84,7 @@ impl Filter {
 ))]
 pub(super) async fn incident(
     State(api): State<Arc<Api>>,
+    Extension(receivers): Extension<Arc<Receivers>>,
     questions: Questions,
     headers: HeaderMap,
     id: Result<Path<String>, PathRejection>,
@@ -89,7 +93,7 @@ pub(super) async fn incident(
     let (Path(id), Query(filter)) = (id?, filter?);
     let which = filter.which(api.source.snapshot().now.wall)?;
     let work = |reading| async move {
-        Ok(answer(&headers, &record(reading, &*api.source, &id, which).await?))
+        Ok(answer(&headers, &record(reading, &*api.source, &receivers, &id, which).await?))
     };
     questions.ask(SMALL_QUERY, work).await
 }
@@ -97,11 +101,11 @@ pub(super) async fn incident(
 async fn record(
     mut reading: Reading,
     bot: &dyn Source,
+    receivers: &Receivers,
     id: &str,
     which: Which,
 ) -> Result<IncidentRecord, ApiError> {
     let Found { mut episode, mut records, witness, .. } = find(&reading, bot, id, which).await?;
-    let main = reading.source.snapshot();
     let Alerted { messages, mut occurrences } =
         Alerted::read(id, &episode, &witness, &reading, bot).await;
     let periods = Vec::from_iter(
@@ -112,7 +116,10 @@ async fn record(
     // The link in a notification must show the fault as it is now.
     episode = occurrences.pop().unwrap_or(episode);
     bring_up_to_date(&mut episode, &reading);
-    let silence_covers = victims::covers(&episode.incident, &main);
+    let mut meanings = victims::meanings(&episode.incident.id, bot, &receivers.names());
+    meanings.retain(|meaning| episode.until.is_none() && !meaning.covers.is_empty());
+    let entries = meanings.iter().flat_map(|meaning| entries::unpack(&meaning.covers));
+    let silence_covers = BTreeSet::from_iter(entries.map(|entry| entry.name.to_owned()));
     let Incident { id, network, headline, .. } = episode.incident.clone();
     // Only the record of its own network has its pairs.
     if let Some(own) = network.as_deref().and_then(|name| reading.in_network(name))
@@ -130,7 +137,8 @@ async fn record(
         charts: subjects(&episode, &reading.source.snapshot()),
         route: recorded_route(&reading, &records, &episode).await,
         messages,
-        silence_covers,
+        silence_covers: silence_covers.into_iter().collect(),
+        silence_choices: meanings.iter().map(Meaning::choice).collect(),
         runbook: runbook.text(),
         runbook_url: runbook.path(),
         incident: Incident { headline, since, ..episode.incident },

@@ -2,7 +2,6 @@
 
 pub(super) mod victims;
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,10 +11,11 @@ use axum::extract::{ConnectInfo, Path, Query, State};
 use axum::response::Response;
 use axum::{Extension, Json};
 use canary_core::Wall;
+use canary_delivery::alerts::Receivers;
 use canary_history::when;
+use canary_insight::networks;
 use canary_insight::silences::limits::{BYTES_EACH_MAX, BYTES_MAX, COUNT_MAX, Excess, excess};
-use canary_insight::silences::{self, AHEAD_MAX, LENGTH_MAX, covers_node, severity};
-use canary_insight::{Severity, networks};
+use canary_insight::silences::{self, AHEAD_MAX, LENGTH_MAX, covers_node};
 use canary_queries::json::{NewSilence, Silence, Silences};
 use canary_queries::nodes::nodes;
 use http::{HeaderMap, StatusCode};
@@ -75,6 +75,7 @@ fn lasting(api: &Api) -> impl Iterator<Item = silences::Silence> {
 ))]
 pub(super) async fn set(
     State(api): State<Arc<Api>>,
+    Extension(receivers): Extension<Arc<Receivers>>,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     headers: HeaderMap,
     body: Result<Json<NewSilence>, JsonRejection>,
@@ -88,7 +89,7 @@ pub(super) async fn set(
             let detail = "the silence with this Idempotency-Key has expired; use a new key";
             return Err(ApiError::new(StatusCode::CONFLICT, detail));
         }
-        None => validate(&api, new, id, by)?,
+        None => validate(&api, &receivers, new, id, by)?,
     };
     let shape = Silence::of(&silence, api.source.report().now);
     let done = format!("the silence {} is set", shape.id);
@@ -98,11 +99,12 @@ pub(super) async fn set(
 /// Turns a request into a silence, or says what's wrong with it.
 fn validate(
     api: &Api,
+    receivers: &Receivers,
     new: NewSilence,
     id: u32,
     by: String,
 ) -> Result<silences::Silence, ApiError> {
-    let NewSilence { covers, reason, is_reason_explicit, duration, from, .. } = new;
+    let NewSilence { covers, receiver, reason, is_reason_explicit, duration, from, .. } = new;
     let invalid = |detail: String| ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, detail);
     let (snapshot, now) = (api.source.snapshot(), api.source.report().now);
     let checks = snapshot.checks();
@@ -115,9 +117,21 @@ fn validate(
         nodes(&snapshot).any(|node| covers_node(entry, node))
             || checks.keys().any(|check| snapshot.check_labels.matches(entry, check))
     };
-    let mut entries = Entries::new(covers, exists, api).map_err(invalid)?;
+    let (mut named, mut acknowledged) = (Vec::new(), Vec::new());
+    for entry in covers {
+        let mut meanings = Vec::new();
+        if !exists(&entry) {
+            meanings = victims::meanings(&entry, &*api.source, &receivers.names());
+        }
+        if meanings.is_empty() {
+            named.push(entry);
+        } else {
+            let chosen = victims::choose(&entry, meanings, receiver.as_deref());
+            acknowledged.extend(chosen.map_err(invalid)?);
+        }
+    }
     // A silence with a typing error would let the alerts through.
-    if let Some(entry) = entries.all().find(|entry| !exists(entry)) {
+    if let Some(entry) = named.iter().find(|entry| !exists(entry)) {
         let mut detail =
             format!("{entry:?} is not a node, label, check or open incident in this mesh");
         if !is_reason_explicit {
@@ -130,24 +144,34 @@ fn validate(
         reason.replace(char::is_whitespace, " ").replace(canary_core::joiners::is_unprintable, "");
     let reason = reason.trim().to_owned();
     let lacks_reason = reason.is_empty() || (!is_reason_explicit && exists(&reason));
-    if entries.all().next().is_none() || lacks_reason {
+    if named.is_empty() && acknowledged.is_empty() || lacks_reason {
         return Err(invalid("list the nodes, labels or checks, followed by a reason".to_owned()));
     }
-    let length = when::period(&duration)
-        .map_err(|error| invalid(format!("{error}. A silence can last at most 7 days")))?;
-    if length > LENGTH_MAX {
-        return Err(invalid("use a duration of at most 7 days, such as 30m or 2h".to_owned()));
+    if receiver.is_some() && acknowledged.is_empty() {
+        return Err(invalid("a receiver can only be given with the ID of an alert".to_owned()));
     }
+    let length = match &duration {
+        Some(duration) => length(duration).map_err(invalid)?,
+        None if named.is_empty() && from.is_none() => LENGTH_MAX,
+        None => {
+            let detail = "give a duration, such as 2h. Only the silence of an alert or incident \
+                that starts now can do without one";
+            return Err(invalid(detail.to_owned()));
+        }
+    };
     let begin =
         from.map_or(Ok(now.wall), |from| begin(&from, length, now.wall).map_err(invalid))?;
     let from = now.time + begin.since(now.wall);
     let until = (from + length).back(now.wall.since(begin));
     if let Some(network) = &report.network {
-        entries = entries.only_in(network);
+        named = named.iter().map(|entry| networks::only_in(network, entry)).collect();
     }
-    let covers = severity::pack(entries.named, &entries.limited);
-    let silence =
+    let covers = [named, acknowledged].concat();
+    let mut silence =
         silences::Silence { id, covers, reason, by, from, until, ended: None, every: None };
+    if duration.is_none() {
+        silence.end_at_recovery();
+    }
     check_room(api, &silence)?;
     if !silence.has_valid_texts() {
         return Err(invalid("the names and the author can't have invisible characters".to_owned()));
@@ -180,52 +204,6 @@ fn check_room(api: &Api, new: &silences::Silence) -> Result<(), ApiError> {
     })
 }
 
-/// What a new silence covers.
-struct Entries {
-    named: Vec<String>,
-    /// The nodes and checks of incidents, each with the severity of its incident.
-    limited: BTreeMap<String, Severity>,
-}
-
-impl Entries {
-    /// Replaces the ids of incidents and alerts by their nodes and checks.
-    fn new(given: Vec<String>, exists: impl Fn(&str) -> bool, api: &Api) -> Result<Self, String> {
-        let mut named = Vec::new();
-        let mut limited = BTreeMap::new();
-        for entry in given {
-            let is_id = u64::from_str_radix(&entry, 16).is_ok() && !exists(&entry);
-            let found = is_id.then(|| victims::covers_of_id(&entry, &*api.source)).flatten();
-            let Some((victims, severity)) = found else {
-                named.push(entry);
-                continue;
-            };
-            if victims.is_empty() {
-                return Err(format!(
-                    "incident {entry} has no affected nodes or services of its own; list nodes or \
-                     labels, or use --all"
-                ));
-            }
-            for victim in victims {
-                let limit = limited.entry(victim).or_insert(severity);
-                *limit = severity.max(*limit);
-            }
-        }
-        limited.retain(|entry, _| !named.contains(entry));
-        Ok(Self { named, limited })
-    }
-
-    fn all(&self) -> impl Iterator<Item = &String> {
-        self.named.iter().chain(self.limited.keys())
-    }
-
-    fn only_in(self, network: &str) -> Self {
-        let named = self.named.iter().map(|entry| networks::only_in(network, entry));
-        let limited =
-            self.limited.iter().map(|(entry, limit)| (networks::only_in(network, entry), *limit));
-        Self { named: named.collect(), limited: limited.collect() }
-    }
-}
-
 /// Adds a silence or its end, and waits until it's on a disk and another bot has it. The next
 /// command of the operator may stop this host.
 async fn add(api: &Api, silence: silences::Silence) -> Result<(), Unstored> {
@@ -237,6 +215,14 @@ async fn add(api: &Api, silence: silences::Silence) -> Result<(), Unstored> {
         tokio::time::sleep(PASSING_ON_MAX / 40).await;
     }
     stored
+}
+
+fn length(text: &str) -> Result<Duration, String> {
+    match when::period(text) {
+        Ok(length) if length <= LENGTH_MAX => Ok(length),
+        Ok(_) => Err("use a duration of at most 7 days, such as 30m or 2h".to_owned()),
+        Err(error) => Err(format!("{error}. A silence can last at most 7 days")),
+    }
 }
 
 /// Reads the begin of a silence.

@@ -22,10 +22,14 @@ use crate::text::{escaped, printable};
 const PATH: &str = "/api/v2/silences";
 
 pub(super) fn command() -> Command {
-    let words = "What to silence (nodes, labels such as zone=b, service checks or an open \
-        incident's ID), followed by the reason";
+    let words = "What to silence (nodes, labels such as zone=b, service checks or the ID \
+        of an open alert or incident), followed by the reason";
     let from = "When the silence starts, such as 22:00, \"tomorrow 06:00 Europe/Berlin\" or +2h. \
         Times are in UTC unless you add a time zone [default: now]";
+    let length = "How long the silence lasts, such as 2h (at most 7 days) [default for an ID: \
+        until the fault is over]";
+    let receiver = "The receiver whose alert you mean, if receivers were told different things \
+        under one ID";
     let by = || {
         option(
             "by",
@@ -40,11 +44,9 @@ pub(super) fn command() -> Command {
         .about("Silence alerts, for example during planned maintenance")
         .arg(Arg::new("words").required(true).num_args(1..).value_name("WHAT").help(words))
         .arg(switch("all", "Silence the whole mesh"))
-        .arg(
-            option("for", "TIME", "How long the silence lasts, such as 2h (at most 7 days)")
-                .required(true),
-        )
+        .arg(option("for", "TIME", length))
         .arg(option("from", "TIME", from).allow_hyphen_values(true))
+        .arg(option("receiver", "NAME", receiver))
         .args([until, by(), switch("json", "Print JSON")])
         .args(network_args())
         .mut_args(with_help(
@@ -62,17 +64,18 @@ pub(super) fn command() -> Command {
         .arg_required_else_help(true)
         .override_usage(
             "canary-bot silence [OPTIONS] --for <TIME> <WHAT>... <REASON>\n       \
+             canary-bot silence [OPTIONS] <ID> <REASON>\n       \
              canary-bot silence <COMMAND>",
         )
         .after_help(
             "Incidents are still detected, recorded and shown, but marked as silenced. If one \
-             outlasts the silence, its alert is sent then. Silencing a warning by its ID still \
-             lets critical alerts through. Requires a token from the bot's \
+             outlasts the silence, its alert is sent then. Silencing by ID acknowledges that \
+             fault: it only covers what the alert names, up to its severity. Requires a token from the bot's \
              --operator-token-file. If you installed the package, run this command with sudo.\n\n\
              Examples:\n  \
              canary-bot silence zone=b --for 2h \"new uplink\"\n  \
              canary-bot silence --all --from 22:00 --for 30m \"core router\"\n  \
-             canary-bot silence 42ceebe991fc33d1 --for 8h \"repair in the morning\"\n  \
+             canary-bot silence 42ceebe991fc33d1 \"repair in the morning\"\n  \
              canary-bot silence end 5f3a09c1\n\n\
              Exit codes: 0 success, 1 the request to the bot failed, 2 usage error.",
         )
@@ -88,10 +91,16 @@ pub(super) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
 }
 
 fn set(matches: &ArgMatches) -> Result<(), RunError> {
-    let server = server(matches, Access::Operate)?;
     let mut words: Vec<String> = matches.get_many("words").into_iter().flatten().cloned().collect();
     let reason = words.pop().unwrap_or_default();
     words.extend(matches.get_flag("all").then(|| EVERYTHING.to_owned()));
+    let duration = chosen(matches, "for").map(str::to_owned);
+    if duration.is_none() && (words.is_empty() || !words.iter().all(|word| may_be_id(word))) {
+        let problem = "use --for to set a duration, as in --for 2h, or give the ID of an alert \
+            and a reason";
+        return Err(RunError::Usage(problem.into()));
+    }
+    let server = server(matches, Access::Operate)?;
     let silence: Silence = request(async {
         let nodes = lookup::node_names(&server).await?;
         // A list shows names without their domain.
@@ -100,7 +109,8 @@ fn set(matches: &ArgMatches) -> Result<(), RunError> {
             covers: words.into_iter().map(whole).collect(),
             reason: whole(reason),
             is_reason_explicit: false,
-            duration: chosen(matches, "for").unwrap_or_default().to_owned(),
+            receiver: chosen(matches, "receiver").map(str::to_owned),
+            duration,
             from: chosen(matches, "from").map(str::to_owned),
             by: Some(author(matches)),
         };
@@ -109,15 +119,22 @@ fn set(matches: &ArgMatches) -> Result<(), RunError> {
         serde_json::from_slice(&answer).map_err(|why| server.unreadable(why))
     })?;
     let (id, subject, [from, until]) = (&silence.id, silence.subject(), silence.period());
+    let done = match silence.ends_at_recovery {
+        true => {
+            format!("Acknowledged {subject} until the fault is over, or {until} UTC at the latest")
+        }
+        false => format!("Silenced {subject} from {from} to {until} UTC"),
+    };
     let text = match matches.get_flag("json") {
         true => escaped(&format!("{:#}", json!(silence))),
-        false => printable(&format!(
-            "Silenced {subject} from {from} to {until} UTC. To end it early, run: canary-bot \
-             silence end {id}"
-        )),
+        false => printable(&format!("{done}. To end it early, run: canary-bot silence end {id}")),
     };
     print(|out| writeln!(out, "{text}"))?;
     Ok(())
+}
+
+fn may_be_id(word: &str) -> bool {
+    word.len() == 16 && u64::from_str_radix(word, 16).is_ok()
 }
 
 fn show(matches: &ArgMatches) -> Result<(), RunError> {
@@ -126,6 +143,7 @@ fn show(matches: &ArgMatches) -> Result<(), RunError> {
     let row = |silence: &Silence| {
         let (Silence { id, state, reason, by, .. }, [from, until]) =
             (silence.clone(), silence.period());
+        let until = if silence.ends_at_recovery { "recovery".to_owned() } else { until };
         let every = silence.every.as_ref().map(|every| format!(" (every {every})"));
         vec![id, state, silence.subject(), from, until, by, reason + &every.unwrap_or_default()]
     };

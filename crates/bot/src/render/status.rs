@@ -282,11 +282,12 @@ impl Status {
             writeln!(out, "setup      {}", printable(&problem.summary))?;
         }
         for silence @ Silence { id, until, by, reason, .. } in &self.silences {
-            let text = format!(
-                "{} until {} UTC, by {by}: {reason} ({id})",
-                silence.subject(),
-                time(until)
-            );
+            let until = match silence.ends_at_recovery {
+                true => "the fault is over".to_owned(),
+                false => format!("{} UTC", time(until)),
+            };
+            let how = if silence.is_acknowledgement { "acknowledged by" } else { "by" };
+            let text = format!("{} until {until}, {how} {by}: {reason} ({id})", silence.subject());
             writeln!(out, "silenced   {}", printable(&text))?;
         }
         self.write_untested(out)?;

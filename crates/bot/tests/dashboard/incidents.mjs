@@ -86,8 +86,8 @@ await step("a phone stays signed in, and silences with a token for one tab", asy
   await phone.goto(alerts.host.page_url);
   await phone.click("[data-key=silence]");
   assert.equal(await text(phone, "silence-host"), alerts.host.node);
-  await until(phone, "silence-command", `silence '${alerts.host.incident.id}' --for 2h`);
-  await until(phone, "silence-scope", `This mutes all alerts about ${MARKUP}`);
+  await until(phone, "silence-command", `silence '${alerts.host.incident.id}' 'known issue'`);
+  await until(phone, "silence-scope", `This acknowledges ${MARKUP}`);
   await phone.fill("#silence-by", "on-call");
   await phone.fill("#silence-reason", "<b>new disk</b>");
   await phone.fill("#silence-token", token);
@@ -99,7 +99,8 @@ await step("a phone stays signed in, and silences with a token for one tab", asy
   const operator = await on(sender, "cat /etc/canary-bot/operator-token");
   await phone.fill("#silence-token", operator);
   await phone.click("#silence-send");
-  await until(phone, "silences", "<b>new disk</b>");
+  await until(phone, "silences", `has acknowledged ${MARKUP}`);
+  await until(phone, "silences", "until the fault is over: <b>new disk</b>");
   await until(phone, "incident-head", "Silenced: <b>new disk</b>");
   const stored = await phone.evaluate(() => JSON.stringify(localStorage));
   assert.ok(!stored.includes(operator));

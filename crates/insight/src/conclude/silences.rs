@@ -1,6 +1,6 @@
 //! Planned maintenance: the silences that a bot knows, and how they reach all other bots.
 //!
-//! A silence never changes, except that a person can end it. So every bot keeps the union of all
+//! A silence never changes, except that it can be ended. So every bot keeps the union of all
 //! that it has read, and an end wins. A few bots, the keepers, publish all silences in their rows.
 //! Any other bot publishes only those that would otherwise be lost. Rows have times relative to
 //! their publication, so wrong clocks do not matter.
@@ -8,10 +8,12 @@
 //! Only the file of a bot depends on a wall clock. So bots remember which silences have expired, and
 //! end a copy that comes back.
 
+pub mod entries;
 pub mod limits;
 mod marker;
 pub(crate) mod networks;
-pub mod severity;
+pub mod recoveries;
+pub mod victims;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -47,8 +49,7 @@ pub struct Silence {
     /// A random number.
     pub id: u32,
     /// Names of nodes, labels as `key=value`, checks, or [`EVERYTHING`]. Empty if this bot knows only
-    /// that the silence was ended. The entry `severity<=warning` or `severity<=critical` limits the
-    /// entries after it to that severity.
+    /// that the silence was ended. An acknowledgement also has limits here; see [`entries`].
     pub covers: Vec<String>,
     /// Why it was set.
     pub reason: String,

@@ -13,6 +13,11 @@ pub(crate) fn silence(reason: &str, author: &str, until: Wall, now: Wall) -> Str
     format!("{reason} ({author}, until {} UTC)", minute(until, now))
 }
 
+/// Describes a silence that lasts until the fault is over.
+pub(crate) fn acknowledgement(reason: &str, author: &str) -> String {
+    format!("{reason} (acknowledged by {author})")
+}
+
 /// Adds the description of a silence to an incident.
 pub(crate) fn add_to_incident(silence: &str, text: &mut IncidentText) {
     text.parts.summary_without_silence = Some(text.summary.clone());

@@ -1,11 +1,10 @@
 //! Converts a silence to its JSON shape.
 
-use std::collections::BTreeMap;
-
 use canary_core::{Now, Time, Wall};
 use canary_history::when;
 use canary_insight::Severity;
-use canary_insight::silences::{self, severity};
+use canary_insight::format::list;
+use canary_insight::silences::{self, entries};
 
 use crate::json::{Silence, parse_time, time};
 
@@ -62,17 +61,10 @@ impl Silence {
             let wall = Wall::from_unix_millis(now.wall.unix_millis() + ahead);
             time(snapped(wall.back(now.time.since(at))))
         };
-        let mut covers = Vec::new();
-        let mut severity_limits = BTreeMap::new();
-        for (entry, limit) in severity::unpack(&silence.covers) {
-            covers.push(entry.to_owned());
-            severity_limits
-                .extend(limit.map(|limit| (entry.to_owned(), limit.as_str().to_owned())));
-        }
         Self {
             id: format!("{:08x}", silence.id),
-            covers,
-            severity_limits,
+            is_acknowledgement: silence.is_acknowledgement(),
+            ends_at_recovery: silence.lasts_until_recovery(),
             reason: silence.reason.clone(),
             by: silence.by.clone(),
             from: wall(silence.from),
@@ -80,7 +72,27 @@ impl Silence {
             state: SilenceState::of(silence, now.time).as_str().to_owned(),
             ended_by: silence.ended.as_ref().map(|(_, by)| by.clone()),
             every: silence.every.as_ref().map(|schedule| schedule.text.clone()),
+            ..Self::covering(&silence.covers)
         }
+    }
+
+    /// A shape that only has these entries and their limits.
+    pub fn covering(covers: &[String]) -> Self {
+        let mut shape = Self::default();
+        for entry in entries::unpack(covers) {
+            let name = entry.name.to_owned();
+            let sources = Vec::from_iter(entry.sources().map(str::to_owned));
+            if let Some(limit) = entry.severity {
+                shape.severity_limits.insert(name.clone(), limit.as_str().to_owned());
+            }
+            if !sources.is_empty() {
+                shape.from_nodes.insert(name.clone(), sources);
+            }
+            if !shape.covers.contains(&name) {
+                shape.covers.push(name);
+            }
+        }
+        shape
     }
 
     /// The covered parts of the mesh, in words.
@@ -88,8 +100,14 @@ impl Silence {
         if self.covers.iter().any(|entry| entry == silences::EVERYTHING) {
             return "the whole mesh".to_owned();
         }
-        let (warnings, parts): (Vec<_>, Vec<_>) =
-            self.covers.iter().cloned().partition(|entry| self.is_for_warnings(entry));
+        let (mut warnings, mut parts) = (Vec::new(), Vec::new());
+        for entry in &self.covers {
+            let group = if self.is_for_warnings(entry) { &mut warnings } else { &mut parts };
+            group.push(match self.from_nodes.get(entry) {
+                Some(sources) => format!("{entry} from {}", list(sources)),
+                None => entry.clone(),
+            });
+        }
         let (warnings, mut parts) = (shortened(warnings), shortened(parts));
         if !warnings.is_empty() {
             let warnings = warnings.join(", ");

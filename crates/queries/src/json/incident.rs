@@ -158,8 +158,12 @@ pub struct IncidentRecord {
     pub occurrences: Vec<Occurrence>,
     /// The messages about it, oldest first.
     pub messages: Vec<AlertMessage>,
-    /// The entries of a silence that covers its victims. Empty if only one of the whole mesh would.
+    /// The nodes and checks that acknowledging it can cover. Empty if it's over, or if only a silence
+    /// of the whole mesh would cover it.
     pub silence_covers: Vec<String>,
+    /// The same in words. There are several if receivers were told different things under its id.
+    #[serde(default)]
+    pub silence_choices: Vec<super::SilenceChoice>,
     /// The steps for its kind, in Markdown. Links are relative to `runbook_url`.
     pub runbook: String,
     /// The path at which this bot serves those steps as a page.

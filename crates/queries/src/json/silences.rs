@@ -28,7 +28,7 @@ pub struct Silences {
 }
 
 /// A period in which a part of the mesh causes no alerts.
-#[derive(Clone, Debug, Deserialize, Serialize, ToSchema)]
+#[derive(Clone, Debug, Default, Deserialize, Serialize, ToSchema)]
 pub struct Silence {
     pub id: String,
     /// Names of nodes, labels as `key=value`, checks, or `*` for the whole mesh.
@@ -37,6 +37,18 @@ pub struct Silence {
     /// is silenced: `warning` or `critical`. Their downtime is never planned maintenance.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub severity_limits: BTreeMap<String, String>,
+    /// The entries of `covers` that are only silenced as some nodes see them, each with the names
+    /// or labels of those nodes.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub from_nodes: BTreeMap<String, Vec<String>>,
+    /// True if it was set by the id of an alert or incident, and only covers that fault. Absent
+    /// otherwise.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_acknowledgement: bool,
+    /// True if each entry leaves `covers` when it recovers, and the silence ends with the last one.
+    /// `until` is then only the latest possible end. Absent otherwise.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ends_at_recovery: bool,
     pub reason: String,
     /// Who set it.
     pub by: String,
@@ -53,21 +65,36 @@ pub struct Silence {
     pub every: Option<String>,
 }
 
+/// What acknowledging an id would cover.
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
+pub struct SilenceChoice {
+    /// The receivers that were told this. Empty if the incident has no alert.
+    pub receivers: Vec<String>,
+    /// The nodes and checks in words, such as `db from web-1 (warnings only)`.
+    pub subject: String,
+}
+
 /// The announcement of planned maintenance. Its texts have at most 16,000 bytes together.
 #[derive(Debug, Deserialize, Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewSilence {
     /// What to silence: node names, labels as `key=value`, checks, or `*` for the whole mesh. The id
-    /// of an open incident or alert covers its nodes or checks, at its severity and below.
+    /// of an open incident or alert acknowledges it, which covers exactly the nodes and checks that it
+    /// names, from the same nodes and up to the same severity.
     pub covers: Vec<String>,
+    /// The receiver whose alert is meant. It's required if receivers were told different things under
+    /// one id.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub receiver: Option<String>,
     /// The reason for the silence, such as "new uplink".
     pub reason: String,
     /// Accept a reason that's also the name of a node, label or check. By default, that's taken for
     /// a command line without a reason, and refused.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_reason_explicit: bool,
-    /// How long it lasts, such as `2h`. At most 7 days.
-    pub duration: String,
+    /// How long it lasts, such as `2h`. At most 7 days. If `covers` only has ids, you can leave it
+    /// out, and the silence lasts until their faults are over.
+    pub duration: Option<String>,
     /// When it starts, such as `22:00`, `tomorrow 06:00`, `+2h` or RFC 3339. Times without an offset
     /// are UTC. At most 31 days ahead. Default: now.
     pub from: Option<String>,

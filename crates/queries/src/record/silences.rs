@@ -51,6 +51,9 @@ fn event(state: SilenceState, silence: Silence, now: Wall) -> Event {
     let (kind, what) = match (state, &silence.ended_by) {
         (_, Some(by)) => (EventType::SilenceEnded, format!("was ended by {by}")),
         (SilenceState::Ended, None) => (EventType::SilenceEnded, "has expired".to_owned()),
+        (SilenceState::Active, None) if silence.ends_at_recovery => {
+            (EventType::SilenceSet, format!("by {by} lasts until the fault is over"))
+        }
         (SilenceState::Active, None) => {
             (EventType::SilenceSet, format!("by {by} lasts until {until} UTC"))
         }

@@ -10,7 +10,8 @@ use std::time::Duration;
 use canary_core::{CheckLabels, Now, ServiceCheck, Snapshot, Time, Wall};
 use canary_history::{Record, Spans, StoredEvent};
 use canary_insight::Severity;
-use canary_insight::silences::{ActiveSilences, Silence, severity};
+use canary_insight::silences::entries::Fault;
+use canary_insight::silences::{ActiveSilences, Silence};
 use serde::{Deserialize, Serialize};
 
 use super::check_key::CheckKey;
@@ -139,11 +140,11 @@ impl Noted {
 
 /// Only the entries that a person has named can make downtime planned.
 fn planned_checks(silence: &Silence, snapshot: &Snapshot) -> BTreeSet<CheckKey> {
-    let named = severity::unpack(&silence.covers).filter(|(_, limit)| limit.is_none());
-    let covers = named.map(|(entry, _)| entry.to_owned()).collect();
+    let named = silence.entries().filter(|entry| entry.severity.is_none());
+    let covers = named.map(|entry| entry.name.to_owned()).collect();
     let silence = Silence { covers, ..silence.clone() };
-    let active =
-        ActiveSilences::new(slice::from_ref(&silence), Severity::Critical, snapshot, snapshot.now);
+    let fault = Fault::of_check(Severity::Critical);
+    let active = ActiveSilences::new(slice::from_ref(&silence), fault, snapshot, snapshot.now);
     let mut checks = snapshot.checks();
     for check in snapshot.check_labels.checks() {
         checks.entry(check.clone()).or_default();

@@ -6,7 +6,7 @@ use std::ops::Range;
 use canary_core::check_path::target_name;
 use canary_core::{NodeName, Record, ServiceCheck, Snapshot, Wall};
 use canary_history::{Maintenance, Outage, Planned, Spans};
-use canary_insight::silences::{EVERYTHING, covers_node, covers_service, severity};
+use canary_insight::silences::{EVERYTHING, covers_node, covers_service, entries};
 use canary_insight::{Impairment, Kind};
 
 use super::coverage::Coverage;
@@ -29,10 +29,10 @@ impl PastSilence {
         let mut covers = Vec::new();
         let mut planned = Vec::new();
         // An older bot has recorded the limits among the entries.
-        for (entry, limit) in severity::unpack(&silence.covers) {
-            covers.push(entry.to_owned());
-            if limit.is_none() && !silence.severity_limits.contains_key(entry) {
-                planned.push(entry.to_owned());
+        for entry in entries::unpack(&silence.covers) {
+            covers.push(entry.name.to_owned());
+            if entry.severity.is_none() && !silence.severity_limits.contains_key(entry.name) {
+                planned.push(entry.name.to_owned());
             }
         }
         Self { covers, planned, reason: silence.reason, whole, coverage: Coverage::default() }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use canary_alerts::{Decision, RECEIVERS_MAX, Reason};
 use canary_core::{Config, Failure, Target, Wall};
-use canary_insight::silences::{Silence, severity};
+use canary_insight::silences::{Silence, entries};
 use canary_insight::{Id, Severity};
 use canary_queries::HistorySource;
 use fastrand::Rng;
@@ -499,8 +499,8 @@ impl<'a> Player<'a> {
     }
 
     fn silence_warning(&mut self, part: Part, seconds: usize) {
-        let entries = self.entries(part).into_iter().map(|entry| (entry, Severity::Warning));
-        self.add_silence(severity::pack(Vec::new(), &entries.collect()), seconds);
+        let limit = vec![entries::up_to(Severity::Warning)];
+        self.add_silence([limit, self.entries(part)].concat(), seconds);
         let broken = self.broken.iter().find(|broken| broken.part == part);
         let fault = broken.expect("only a broken part has a warning").fault;
         self.record.faults[fault].warnings_silenced = self.now()..self.now() + seconds;

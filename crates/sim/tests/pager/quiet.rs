@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use canary_core::Failure;
 use canary_insight::Severity;
-use canary_insight::silences::severity;
+use canary_insight::silences::entries;
 use canary_sim::bots::{Bots, Message};
 use canary_sim::{HostId, Link};
 
@@ -21,7 +21,7 @@ impl Mesh {
     }
 
     fn silence_up_to(&mut self, limit: Severity, entry: &str) {
-        let covers = severity::pack(Vec::new(), &[(entry.to_owned(), limit)].into());
+        let covers = vec![entries::up_to(limit), entry.to_owned()];
         self.add_silence(covers, Duration::from_secs(3600));
     }
 }

@@ -41,16 +41,26 @@ function spellOut(entry, { matrix, verdict }) {
 }
 
 /** @param {{ record: IncidentRecord, onClose: () => void }} props */
-export function SilenceIncident({ record: { incident, silence_covers: covers }, onClose }) {
-  const { known } = usePage().follower;
-  // If the incident turns critical while the form is open, the text follows.
-  const isWarning = incident.severity === "warning";
-  const what = list(covers.map((entry) => spellOut(entry, known)), NAMES_MAX);
-  const scope = html`This mutes <b>${isWarning ? "warnings" : "all alerts"}</b> about${" "}
-    <b><bdi>${what}</bdi></b>, including new ones.${" "}
-    ${isWarning ? "An outage there will still page." : "Another outage there won't page."}`;
-  return html`<${SilenceForm} title="Silence alerts" covers=${[incident.id]} scope=${scope}
-    onClose=${onClose} />`;
+export function SilenceIncident({ record: { incident, silence_choices: choices = [] }, onClose }) {
+  const [picked, pick] = useState("");
+  const mustChoose = choices.length > 1;
+  const choice = mustChoose ? choices.find((of) => of.receivers[0] === picked) : choices[0];
+  const scope = choice
+    ? html`This acknowledges <b><bdi>${choice.subject}</bdi></b>. Other faults will still alert.`
+    : "Receivers were told different things under this ID. Choose the alert that you mean.";
+  const options = choices.map(({ receivers, subject }) => {
+    return html`<option value=${receivers[0]}>${list(receivers, NAMES_MAX)}: ${subject}</option>`;
+  });
+  return html`<${SilenceForm} title="Acknowledge" covers=${[incident.id]} scope=${scope} isById
+    receiver=${mustChoose ? picked : ""} onClose=${onClose}>
+    ${mustChoose && html`<label>Alert
+      <select id="silence-receiver" required value=${picked}
+        onChange=${(/** @type {Event} */ event) => pick(valueOf(event))}>
+        <option value="">Choose…</option>
+        ${options}
+      </select>
+    </label>`}
+  <//>`;
 }
 
 /** @param {{ initial: string, onClose: () => void }} props */
@@ -90,24 +100,29 @@ export function NewSilence({ initial, onClose }) {
  * @param {string[]} props.covers
  * @param {Child} props.scope Says what will be muted.
  * @param {string} [props.start] Empty for now.
+ * @param {boolean} [props.isById] Whether it's an acknowledgement, which needs no duration.
+ * @param {string} [props.receiver] The one whose alert is meant, if that matters.
  * @param {() => void} props.onClose
  * @param {Child} [props.children] More fields.
  */
-function SilenceForm({ title, covers, scope, start = "", onClose, children }) {
+function SilenceForm({ title, covers, scope, start = "", isById, receiver, onClose, children }) {
   const { bot, follower } = usePage();
-  const [duration, setDuration] = useState("2h");
+  const [duration, setDuration] = useState(isById ? "" : "2h");
   const [given, setReason] = useState("");
-  const placeholder = children ? "maintenance" : "known issue";
+  const placeholder = isById ? "known issue" : "maintenance";
   const reason = given.trim() || placeholder;
   const from = start || undefined;
   /** @param {Author} author */
   function send({ by, token, key }) {
-    const silence = { covers, reason, is_reason_explicit: true, duration, from, by };
-    return bot.silence(silence, token, key);
+    const optional = { duration: duration || undefined, receiver: receiver || undefined, from };
+    return bot.silence({ covers, reason, is_reason_explicit: true, by, ...optional }, token, key);
   }
   const words = covers.map((entry) => (entry === "*" ? "--all" : shellQuoted(entry)));
   if (from) words.push("--from", shellQuoted(from));
-  words.push("--for", duration, shellQuoted(reason));
+  if (receiver) words.push("--receiver", shellQuoted(receiver));
+  if (duration) words.push("--for", duration);
+  words.push(shellQuoted(reason));
+  const length = DURATIONS[/** @type {"2h"} */ (duration)];
   const command = `sudo canary-bot silence ${words.join(" ")}`;
   const options = Object.entries(DURATIONS).map(([key, label]) => {
     return html`<option value=${key}>${label}</option>`;
@@ -115,12 +130,13 @@ function SilenceForm({ title, covers, scope, start = "", onClose, children }) {
   return html`<section id="silence" class="card silence">
     <h2>${title}</h2>
     <p id="silence-scope">${scope}</p>
-    <${OperatorForm} action="Silence for ${DURATIONS[/** @type {"2h"} */ (duration)]}" send=${send}
+    <${OperatorForm} action=${duration ? `Silence for ${length}` : "Acknowledge"} send=${send}
       command=${covers.length ? command : ""} onClose=${onClose}>
       ${children}
       <label>Duration
         <select id="silence-for" value=${duration}
           onChange=${(/** @type {Event} */ event) => setDuration(valueOf(event))}>
+          ${isById && html`<option value="">Until the fault is over</option>`}
           ${options}
         </select>
       </label>
@@ -139,6 +155,7 @@ function SilenceForm({ title, covers, scope, start = "", onClose, children }) {
  * @param {number} now
  */
 function describePeriod(start, duration, now) {
+  if (!duration) return "It lasts at most 7 days, and never covers the next outage.";
   const from = Date.parse(start) || now;
   const until = from + parseInt(duration) * UNITS[/** @type {"h"} */ (duration.at(-1))];
   /** @param {number} time */

@@ -26,10 +26,40 @@ const warningsOnly = ({ covers, severity_limits: limits = {} }) =>
   covers.filter((entry) => limits[entry] === "warning");
 
 /**
+ * Such as `db from web-1 (warnings only)`.
+ * @param {Silence} silence
+ */
+function acknowledged({ covers, from_nodes: sources = {}, severity_limits: limits = {} }) {
+  const parts = covers.map((entry) => {
+    const from = Object.hasOwn(sources, entry) ? ` from ${list(sources[entry], NAMES_MAX)}` : "";
+    return `${entry}${from}${limits[entry] === "warning" ? " (warnings only)" : ""}`;
+  });
+  return list(parts, NAMES_MAX);
+}
+
+/** @param {{ silence: Silence }} props */
+function Until({ silence: { until, ends_at_recovery: endsAtRecovery } }) {
+  return endsAtRecovery ? "until the fault is over" : html`until <${Time} at=${until} />`;
+}
+
+/** @param {{ silence: Silence }} props */
+function BannerLine({ silence }) {
+  const { by, reason, is_acknowledgement: isAcknowledgement } = silence;
+  const head = isAcknowledgement
+    ? html`<bdi>${by}</bdi> has acknowledged <bdi>${acknowledged(silence)}</bdi>`
+    : html`<bdi>${scopeOf(silence)}</bdi> are silenced`;
+  return html`<p>
+    <b>${head}</b> <${Until} silence=${silence} />${": "}<bdi>${reason}</bdi>${" "}
+    ${!isAcknowledgement && html`<span class="dim">(<bdi>${by}</bdi>)</span>`}
+  </p>`;
+}
+
+/**
  * Such as `All alerts about db-1`.
  * @param {Silence} silence
  */
 function scopeOf(silence) {
+  if (silence.is_acknowledgement) return `Acknowledged: ${acknowledged(silence)}`;
   if (silence.covers.includes("*")) return "All alerts in the mesh";
   const warnings = warningsOnly(silence);
   const full = silence.covers.filter((entry) => !warnings.includes(entry));
@@ -43,13 +73,8 @@ export function SilenceBanner() {
   const { address, follower } = usePage();
   const active = silencesOf(follower.known).filter(({ state }) => state === "active");
   if (!active.length) return null;
-  const lines = active.slice(0, BANNER_LINES_MAX).map(
-    (silence) => html`<p>
-      <b><bdi>${scopeOf(silence)}</bdi> are silenced</b>${" "}
-      until <${Time} at=${silence.until} />${": "}
-      <bdi>${silence.reason}</bdi> <span class="dim">(<bdi>${silence.by}</bdi>)</span>
-    </p>`,
-  );
+  const shown = active.slice(0, BANNER_LINES_MAX);
+  const lines = shown.map((silence) => html`<${BannerLine} silence=${silence} />`);
   const more = active.length - lines.length;
   return html`<div id="silences" class="banner">
     <div>${lines}${more > 0 && html`<p class="dim">and ${more} more</p>`}</div>
@@ -85,8 +110,11 @@ export function Silences() {
 /** @param {{ silence: Silence }} props */
 function Entry({ silence }) {
   const [isEnding, setEnding] = useState(false);
-  const { id, state, from, until, reason, by, every } = silence;
+  const { id, state, from, reason, by, every } = silence;
   const isActive = state === "active";
+  const end = silence.ends_at_recovery
+    ? html`<${Until} silence=${silence} />`
+    : html`to <${Time} at=${silence.until} />`;
   return html`<li>
     <div class="head">
       <b><bdi>${scopeOf(silence)}</bdi></b>
@@ -94,7 +122,7 @@ function Entry({ silence }) {
     </div>
     <p><bdi>${reason}</bdi></p>
     <p class="small">
-      From <${Time} at=${from} /> to <${Time} at=${until} />, set by <bdi>${by}</bdi>. ID: ${id}
+      From <${Time} at=${from} /> ${end}, set by <bdi>${by}</bdi>. ID: ${id}
     </p>
     ${every &&
     html`<p class="small">Repeats: <bdi>${every}</bdi>. Ending it only skips this one.</p>`}

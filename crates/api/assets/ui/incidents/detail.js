@@ -70,7 +70,9 @@ function Details({ record }) {
   const hasMatrix = incident.pairs.sources.length > 0 && isOnNetwork;
   return html`<${Heading} record=${record}>
       ${canSilence && html`<button type="button" class="primary" data-key="silence"
-        aria-expanded=${isSilencing} onClick=${() => setSilencing(!isSilencing)}>Silence</button>`}
+        aria-expanded=${isSilencing} onClick=${() => setSilencing(!isSilencing)}>
+        Acknowledge
+      </button>`}
       ${isOnNetwork && html`<${ExportButton} incident=${incident} />`}
     <//>
     ${canSilence && isSilencing && html`<${SilenceIncident} record=${record}

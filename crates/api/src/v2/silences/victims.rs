@@ -1,83 +1,108 @@
-//! The entries of a silence that covers an incident.
+//! Turns the ID of an alert or incident into the entries of its acknowledgement.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
-use canary_core::Snapshot;
-use canary_insight::Severity;
-use canary_insight::networks::only_in;
-use canary_insight::silences::covers_node;
-use canary_queries::json::{Culprit, Group, Incident, OrNewer};
-use canary_queries::nodes::nodes;
+use canary_insight::Id;
+use canary_insight::format::list;
+use canary_insight::silences::victims::{Subject, Victims};
+use canary_queries::json::{Silence, SilenceChoice};
 
 use crate::Source;
 
-/// Its checks, its blamed hosts, or the smaller side of a fault between two. Empty if it has none of these.
-pub(crate) fn covers(incident: &Incident, snapshot: &Snapshot) -> Vec<String> {
-    // The fault of one host must not mute a service for all others.
-    let is_of_host = matches!(incident.culprit, OrNewer::Known(Culprit::Node { .. }));
-    if let Some(services) = incident.services.as_ref().filter(|_| !is_of_host) {
-        return titles(&services.checks, snapshot);
-    }
-    let OrNewer::Known(culprit) = &incident.culprit else { return Vec::new() };
-    let entries = match culprit {
-        Culprit::Node { node } | Culprit::Path { target: node, .. } => vec![node.clone()],
-        Culprit::Nodes { group } => entries(group, snapshot),
-        Culprit::Groups { from, to, .. } if from.nodes != to.nodes => {
-            // A side that is heard may be healthy, and must still page for its own faults.
-            let sides = [to, from].into_iter();
-            let side = sides.min_by_key(|side| (is_heard(side, snapshot), side.nodes.len()));
-            entries(side.unwrap_or(to), snapshot)
+/// One thing that an ID stands for.
+#[derive(Debug)]
+pub(crate) struct Meaning {
+    /// The receivers that were told this. Empty for an incident without an alert.
+    receivers: Vec<String>,
+    pub(crate) covers: Vec<String>,
+}
+
+impl Meaning {
+    pub(crate) fn choice(&self) -> SilenceChoice {
+        SilenceChoice {
+            receivers: self.receivers.clone(),
+            subject: Silence::covering(&self.covers).subject(),
         }
-        Culprit::Groups { .. } | Culprit::Target { .. } => Vec::new(),
-    };
-    match &incident.network {
-        Some(network) => entries.iter().map(|entry| only_in(network, entry)).collect(),
-        None => entries,
     }
 }
 
-/// Each check by its name, unless a node or another check has that, too.
-fn titles(texts: &[String], snapshot: &Snapshot) -> Vec<String> {
-    let all = snapshot.checks();
-    let mut titles = Vec::new();
-    for check in all.keys().filter(|check| texts.iter().any(|text| text == check.as_str())) {
-        let title = check.title();
-        let is_unique = all.keys().filter(|other| other.is_called(title)).count() == 1
-            && !nodes(snapshot).any(|node| covers_node(title, node));
-        titles.push(if is_unique { title.to_owned() } else { check.to_string() });
+/// Everything that an ID stands for. It's empty unless an open alert or incident has that ID.
+/// `labels` describes this bot's receivers, by number.
+pub(crate) fn meanings(
+    id: &str,
+    bot: &dyn Source,
+    labels: &BTreeMap<usize, String>,
+) -> Vec<Meaning> {
+    let Ok(id) = u64::from_str_radix(id, 16).map(Id) else { return Vec::new() };
+    let (snapshot, report) = (bot.snapshot(), bot.report());
+    let victims = Victims::new(&snapshot);
+    let mut told: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    // An alert that has just recovered, or that only lingers, says nothing about the fault.
+    for (number, named) in bot.alert_victims(id).into_iter().filter(|(_, of)| !of.is_empty()) {
+        told.entry(victims.covers(named)).or_default().extend(short_name(number, labels));
     }
-    titles
-}
-
-fn is_heard(group: &Group, snapshot: &Snapshot) -> bool {
-    let mut heard = snapshot.present().map(|member| &member.record).chain([&snapshot.me]);
-    heard.any(|node| group.nodes.iter().any(|name| name == node.name.as_str()))
-}
-
-/// The label of a group, if exactly its nodes have it. Otherwise their names.
-fn entries(group: &Group, snapshot: &Snapshot) -> Vec<String> {
-    let Some(label) = &group.label else { return group.nodes.clone() };
-    let labelled = nodes(snapshot).filter(|node| covers_node(label, node));
-    let labelled: BTreeSet<_> = labelled.map(|node| node.name.as_str()).collect();
-    let is_exact = labelled == group.nodes.iter().map(String::as_str).collect();
-    if is_exact { vec![label.clone()] } else { group.nodes.clone() }
-}
-
-/// The same for the id of an open incident, or of an alert about some, with the severity to silence.
-/// `None` for any other text.
-pub(super) fn covers_of_id(id: &str, bot: &dyn Source) -> Option<(BTreeSet<String>, Severity)> {
-    let (snapshot, report, overview) = (bot.snapshot(), bot.report(), bot.alert_overview());
-    let mut own: Vec<_> = report.open.iter().filter(|open| open.id.to_string() == id).collect();
-    if own.is_empty() {
-        let latest =
-            overview.notifications.iter().rfind(|message| message.alert.to_string() == id)?;
-        own.extend(report.open.iter().filter(|open| latest.incidents.contains(&open.id)));
+    if !told.is_empty() {
+        return told.into_iter().map(|(covers, receivers)| Meaning { receivers, covers }).collect();
     }
-    let of_incidents = own.iter().map(|open| open.severity).max()?;
-    // The person may have seen only a warning, although the incident is critical by now.
-    let alerts = overview.receivers.iter().flat_map(|receiver| &receiver.alerts);
-    let open_alerts = alerts.filter(|alert| alert.until.is_none() && alert.id.to_string() == id);
-    let of_alert = open_alerts.filter_map(|alert| alert.severity).max().unwrap_or(of_incidents);
-    let entries = own.iter().flat_map(|open| covers(&Incident::of(open), &snapshot));
-    Some((entries.collect(), of_incidents.min(of_alert)))
+    // The alert may be at a receiver that only other bots have.
+    let notifications = bot.alert_overview().notifications;
+    let latest = notifications.iter().rfind(|of| of.alert == id);
+    let members = latest.filter(|of| of.effect.leaves_open()).map(|of| &of.incidents);
+    let mut open = Vec::from_iter(&report.open);
+    open.retain(|of| of.id == id || members.is_some_and(|members| members.contains(&of.id)));
+    if open.is_empty() {
+        return Vec::new();
+    }
+    let mut named = Vec::from_iter(open.iter().flat_map(|of| victims.of_incident(of)));
+    for victim in &mut named {
+        if let Subject::Node(_, network @ None) = &mut victim.subject {
+            network.clone_from(&report.network);
+        }
+    }
+    vec![Meaning { receivers: Vec::new(), covers: victims.covers(named) }]
+}
+
+/// The one meaning that a request is about, or else the question to ask.
+pub(super) fn choose(
+    id: &str,
+    mut meanings: Vec<Meaning>,
+    receiver: Option<&str>,
+) -> Result<Vec<String>, String> {
+    let choices = Vec::from_iter(
+        meanings
+            .iter()
+            .map(Meaning::choice)
+            .map(|choice| format!("{} heard about {}", list(&choice.receivers), choice.subject)),
+    );
+    if let Some(receiver) = receiver {
+        meanings.retain(|meaning| meaning.receivers.iter().any(|name| name == receiver));
+    }
+    match &meanings[..] {
+        [only] if only.covers.is_empty() => Err(format!(
+            "incident {id} has no affected nodes or services of its own; list nodes or labels, or \
+             use --all"
+        )),
+        [only] => Ok(only.covers.clone()),
+        [] => Err(format!(
+            "no receiver called {:?} has the alert {id}; see canary-bot alert list",
+            receiver.unwrap_or_default()
+        )),
+        _ => Err(format!(
+            "receivers were told different things under {id}: {}. Say which you mean with \
+             --receiver NAME",
+            choices.join("; ")
+        )),
+    }
+}
+
+/// A receiver's label without the address in brackets, unless only that tells it from another.
+fn short_name(number: usize, labels: &BTreeMap<usize, String>) -> Option<String> {
+    let label = labels.get(&number)?;
+    let name = without_address(label);
+    let is_unique = labels.values().filter(|other| without_address(other) == name).count() == 1;
+    Some(if is_unique { name.to_owned() } else { label.clone() })
+}
+
+fn without_address(label: &str) -> &str {
+    label.split_once(" (").map_or(label, |(name, _)| name)
 }

@@ -9,12 +9,13 @@ use canary_core::{
     CheckedBy, NodeName, Now, Record, Row, ServiceCheck, Snapshot, Target, Wall, addresses,
 };
 
-use super::{KEPT_MAX, Silence, severity};
+use super::entries::Fault;
+use super::{KEPT_MAX, Silence};
 use crate::find::service_check::is_called;
 use crate::model::limits::{CHECK_ATTEMPT, RESOLVING_HOSTS_MAX};
 use crate::types::assessment::Assessment;
 use crate::types::clock::wall;
-use crate::types::incident::{Culprit, Group, Id, IncidentState, Kind, Severity};
+use crate::types::incident::{Course, Culprit, Group, Id, IncidentState, Kind, Severity};
 use crate::wording::silences as wording;
 
 /// Covers the whole mesh.
@@ -42,8 +43,24 @@ pub fn covers_service(entries: &[String], check: &ServiceCheck, snapshot: &Snaps
         every: None,
     };
     let silences = [&silence];
-    let part = SilencedPart::new(&silences, Severity::Critical, snapshot);
+    let part = SilencedPart::new(&silences, Fault::of_check(Severity::Critical), snapshot);
     part.has_service(check, &snapshot.checks().remove(check).unwrap_or_default())
+}
+
+pub(super) fn record_of<'a>(name: &NodeName, snapshot: &'a Snapshot) -> Option<&'a Record> {
+    if *name == snapshot.me.name {
+        return Some(&snapshot.me);
+    }
+    Some(&snapshot.member(name)?.record)
+}
+
+/// The nodes on which one of an incident's checks has that incident's problem now.
+pub(super) fn affected_hosts(incident: &IncidentState, by: &CheckedBy) -> Vec<NodeName> {
+    if incident.impairment.is_some() || incident.course == Course::Setup {
+        return incident.check_hosts.clone();
+    }
+    let failed = by.results.iter().filter(|(_, result)| result.state.is_failed());
+    failed.map(|(host, _)| host.name.clone()).collect()
 }
 
 /// Remembers which incidents of one bot were planned.
@@ -98,10 +115,11 @@ impl SilenceMarker {
             let silences: Vec<_> =
                 self.recent.iter().filter(|one| has_no_later_sign(incident, one, now)).collect();
             let hidden = &assessment.reach.hidden;
+            let fault = Fault::new(incident.kind, incident.severity);
             let all = SilencedPart {
                 hidden,
                 was_planned,
-                ..SilencedPart::new(&silences, incident.severity, snapshot)
+                ..SilencedPart::new(&silences, fault, snapshot)
             };
             if let Some(silence) = all.silence_of(incident) {
                 self.marks.insert(opening, describe(silence, now));
@@ -132,16 +150,19 @@ fn has_no_later_sign(incident: &IncidentState, silence: &Silence, now: Now) -> b
 }
 
 fn describe(silence: &Silence, now: Now) -> String {
+    if silence.lasts_until_recovery() {
+        return wording::acknowledgement(&silence.reason, &silence.by);
+    }
     let left_millis = silence.until.since(now.time).as_millis() as u64;
     let until = Wall::from_unix_millis(wall(silence.until, now).unix_millis() + left_millis);
     wording::silence(&silence.reason, &silence.by, until, now.wall)
 }
 
-/// The active silences, as they apply to faults of one severity. Each method returns the description
+/// The active silences, as they apply to one fault. Each method returns the description
 /// of the one that applies.
 pub struct ActiveSilences<'a> {
     silences: Vec<&'a Silence>,
-    severity: Severity,
+    fault: Fault,
     snapshot: &'a Snapshot,
     /// With the clock of the mesh.
     now: Now,
@@ -149,9 +170,9 @@ pub struct ActiveSilences<'a> {
 
 impl<'a> ActiveSilences<'a> {
     /// Selects those that are active now.
-    pub fn new(all: &'a [Silence], severity: Severity, snapshot: &'a Snapshot, now: Now) -> Self {
+    pub fn new(all: &'a [Silence], fault: Fault, snapshot: &'a Snapshot, now: Now) -> Self {
         let silences = all.iter().filter(|one| one.is_active(snapshot.now.time)).collect();
-        Self { silences, severity, snapshot, now }
+        Self { silences, fault, snapshot, now }
     }
 
     /// The silence that covers a node.
@@ -168,13 +189,19 @@ impl<'a> ActiveSilences<'a> {
         is_covered.then(|| describe(own.map_or(last, |one| one[0]), self.now))
     }
 
+    /// The silence that covers a check's failure on one node.
+    pub fn of_result(&self, check: &ServiceCheck, node: &Record) -> Option<String> {
+        let found = self.silences.chunks(1).find(|one| self.part(one).has_result(check, node))?;
+        Some(describe(found[0], self.now))
+    }
+
     /// Whether this bot hears only nodes that are covered. It does not hear the `hidden` ones.
     pub fn cover_side(&self, hidden: &[NodeName]) -> bool {
         SilencedPart { hidden, ..self.part(&self.silences) }.has_side()
     }
 
     fn part<'b>(&'b self, silences: &'b [&'b Silence]) -> SilencedPart<'b> {
-        SilencedPart::new(silences, self.severity, self.snapshot)
+        SilencedPart::new(silences, self.fault, self.snapshot)
     }
 }
 
@@ -182,8 +209,9 @@ impl<'a> ActiveSilences<'a> {
 #[derive(Clone, Copy)]
 struct SilencedPart<'a> {
     silences: &'a [&'a Silence],
-    /// That of the fault.
-    severity: Severity,
+    fault: Fault,
+    /// The only nodes that see the fault. Empty if any node may.
+    seen_from: &'a [&'a Record],
     snapshot: &'a Snapshot,
     /// The nodes that only dead ones connect with this bot, sorted.
     hidden: &'a [NodeName],
@@ -192,8 +220,8 @@ struct SilencedPart<'a> {
 }
 
 impl<'a> SilencedPart<'a> {
-    fn new(silences: &'a [&'a Silence], severity: Severity, snapshot: &'a Snapshot) -> Self {
-        Self { silences, severity, snapshot, hidden: &[], was_planned: false }
+    fn new(silences: &'a [&'a Silence], fault: Fault, snapshot: &'a Snapshot) -> Self {
+        Self { silences, fault, seen_from: &[], snapshot, hidden: &[], was_planned: false }
     }
 
     /// The first silence that covers an incident alone. If only all together do, it is the last.
@@ -211,7 +239,7 @@ impl<'a> SilencedPart<'a> {
         self.has_culprit(&incident.culprit)
             || self.has_entry(EVERYTHING)
             || self.has_side()
-            || incident.kind == Kind::CheckFailed && self.has_checks(&incident.checks)
+            || incident.kind == Kind::CheckFailed && self.has_checks(incident)
     }
 
     /// A bot that hears only covered nodes cannot tell their outage from that of all others.
@@ -225,8 +253,9 @@ impl<'a> SilencedPart<'a> {
         match culprit {
             Culprit::Node(node) => self.has_name(node),
             Culprit::Nodes(group) => self.has_group(group),
-            Culprit::Path { source, target, .. } => self.has_name(source) || self.has_name(target),
-            Culprit::Groups { from, to, .. } => self.has_group(from) || self.has_group(to),
+            Culprit::Path { source, target, .. } => self
+                .has_either_end(&Group::of(vec![source.clone()]), &Group::of(vec![target.clone()])),
+            Culprit::Groups { from, to, .. } => self.has_either_end(from, to),
             Culprit::Target(target) => {
                 self.has_entry(target)
                     || target.parse::<Target>().is_ok_and(|target| self.has_host(target.host()))
@@ -234,14 +263,28 @@ impl<'a> SilencedPart<'a> {
         }
     }
 
-    /// Whether all of these checks that still exist are covered.
-    fn has_checks(&self, checks: &[ServiceCheck]) -> bool {
-        let all = self.snapshot.checks();
-        let existing: Vec<_> = checks.iter().filter(|check| all.contains_key(check)).collect();
+    /// Whether one end of some paths is covered, as the other end sees it.
+    fn has_either_end(&self, one: &Group, other: &Group) -> bool {
+        [(one, other), (other, one)].into_iter().any(|(end, far)| {
+            let far = far.nodes.iter().filter_map(|name| record_of(name, self.snapshot));
+            SilencedPart { seen_from: &Vec::from_iter(far), ..*self }.has_group(end)
+        })
+    }
+
+    /// Whether all of an incident's checks that still exist are covered.
+    fn has_checks(&self, incident: &IncidentState) -> bool {
+        let mut all = self.snapshot.checks();
+        if incident.course == Course::Setup {
+            // No row lists a check that has no node to run it.
+            for check in &incident.checks {
+                all.entry(check.clone()).or_default();
+            }
+        }
+        let existing = Vec::from_iter(incident.checks.iter().filter(|of| all.contains_key(of)));
         if existing.is_empty() {
             return self.was_planned;
         }
-        existing.into_iter().all(|check| self.has_check(check, &all[check]))
+        existing.into_iter().all(|check| self.has_check(check, &all[check], incident))
     }
 
     /// Whether a check is covered, or runs on a covered node.
@@ -252,21 +295,29 @@ impl<'a> SilencedPart<'a> {
             || hosts.take(RESOLVING_HOSTS_MAX).any(|host| self.resolves_to_covered(host, check))
     }
 
-    /// The same, or whether it fails only for covered nodes.
-    fn has_check(&self, check: &ServiceCheck, by: &CheckedBy) -> bool {
+    /// The same, or whether it's covered on every node where it fails.
+    fn has_check(&self, check: &ServiceCheck, by: &CheckedBy, incident: &IncidentState) -> bool {
         if self.has_service(check, by) {
             return true;
         }
-        let failed: Vec<_> = by.results.iter().filter(|(_, one)| one.state.is_failed()).collect();
-        if failed.is_empty() {
+        let hosts = affected_hosts(incident, by);
+        if hosts.is_empty() {
             // An incident stays open for some time after the repair.
-            return self.was_planned;
+            return self.was_planned && incident.course != Course::Setup;
         }
-        failed.iter().all(|(host, _)| self.has_node(host))
+        let mut records = hosts.iter().map(|host| record_of(host, self.snapshot));
+        records.all(|host| host.is_some_and(|host| self.has_result(check, host)))
+    }
+
+    fn has_result(&self, check: &ServiceCheck, node: &Record) -> bool {
+        let part = SilencedPart { seen_from: &[node], ..*self };
+        let labels = &self.snapshot.check_labels;
+        part.entries().any(|entry| covers_node(entry, node) || labels.matches(entry, check))
     }
 
     fn entries(&self) -> impl Iterator<Item = &str> {
-        self.silences.iter().flat_map(|silence| severity::covering(silence, self.severity))
+        let all = self.silences.iter().flat_map(|silence| silence.entries());
+        all.filter(|entry| entry.covers(self.fault, self.seen_from)).map(|entry| entry.name)
     }
 
     fn has_entry(&self, text: &str) -> bool {
@@ -286,11 +337,8 @@ impl<'a> SilencedPart<'a> {
     }
 
     fn has_name(&self, name: &NodeName) -> bool {
-        if *name == self.snapshot.me.name {
-            return self.has_node(&self.snapshot.me);
-        }
-        match self.snapshot.member(name) {
-            Some(member) => self.has_node(&member.record),
+        match record_of(name, self.snapshot) {
+            Some(node) => self.has_node(node),
             None => self.has_entry(name.as_str()),
         }
     }
