@@ -228,7 +228,7 @@ tests:
         exp_alerts:
           - exp_labels: { job: canary, culprit: swan, severity: warning }
             exp_annotations:
-              summary: "swan hasn't come back after a restart"
+              summary: "swan shut down and hasn't come back"
               description: "Check that the host is up, and then check the bot's log to see why it hasn't started."
       - { eval_time: 20m, alertname: CanaryCannotAlert, exp_alerts: [] }
       - eval_time: 35m

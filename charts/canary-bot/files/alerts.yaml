@@ -40,7 +40,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.culprit }} hasn't come back after a restart"
+          summary: "{{ $labels.culprit }} shut down and hasn't come back"
           description: "Check that the host is up, and then check the bot's log to see why it hasn't started."
           # runbook_url: BASE_URL/runbooks#canarynodenotback
       - alert: CanaryMeshPartitioned

@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use canary_core::{NodeName, Now, RowEntry, Snapshot, Time, Topic, Wall};
+use canary_core::{Instance, NodeName, Now, RowEntry, Snapshot, Target, Time, Topic, Wall};
 use canary_insight::clock::advanced;
 use canary_insight::setup::DeliveryFailure;
 use canary_insight::silences::Silence;
@@ -30,7 +30,7 @@ use canary_insight::{
 
 use self::baselines::{BASELINES_FILE, BaselineFile};
 use self::check_edits::{CHECK_EDITS_FILE, EditLog};
-use self::lists::{RESTARTS_FILE, RestartList, SILENCES_FILE, SilenceList};
+use self::lists::{RESTARTS_FILE, RestartList, SILENCES_FILE, STOPS_FILE, SilenceList};
 use self::windows::{Window, Windows};
 use crate::audit::overview::AlertOverview;
 use crate::audit::victims::Faults;
@@ -79,9 +79,15 @@ impl Monitor {
 
     /// The names of the files that the monitor stores.
     pub fn files(&self) -> Vec<String> {
-        let lists =
-            [SILENCES_FILE, RESTARTS_FILE, BASELINE_LOSS_FILE, BASELINES_FILE, CHECK_EDITS_FILE]
-                .map(str::to_owned);
+        let lists = [
+            SILENCES_FILE,
+            RESTARTS_FILE,
+            STOPS_FILE,
+            BASELINE_LOSS_FILE,
+            BASELINES_FILE,
+            CHECK_EDITS_FILE,
+        ]
+        .map(str::to_owned);
         lists.into_iter().chain(self.alerts.files()).collect()
     }
 
@@ -91,6 +97,7 @@ impl Monitor {
         match name {
             SILENCES_FILE => self.silences.restore(text, now),
             RESTARTS_FILE => self.restarts.restore(text, now),
+            STOPS_FILE => self.restarts.restore_stops(text, now),
             BASELINE_LOSS_FILE => {
                 let Some(baseline) = Restored::baseline_loss(text) else { return false };
                 self.restored.push(baseline);
@@ -239,9 +246,21 @@ impl Monitor {
         self.restarts.restarts.away_for(node, now.time)
     }
 
-    /// Stops expecting a node back from a restart. Returns whether it was expected.
+    /// Stops expecting a node back from a restart or a stop. Returns whether it was expected.
     pub fn forget(&mut self, node: &NodeName) -> bool {
-        self.restarts.restarts.forget(node)
+        let RestartList { restarts, stops, .. } = &mut self.restarts;
+        let was_watched = stops.forget(node, restarts);
+        restarts.forget(node) || was_watched
+    }
+
+    /// The addresses of stopped bots, to which a driver should connect now and then.
+    pub fn stopped_hosts(&self) -> Vec<(Instance, Target)> {
+        self.restarts.stops.targets()
+    }
+
+    /// Records how a connection to one of [`Self::stopped_hosts`] ended.
+    pub fn record_knock(&mut self, run: Instance, is_refused: bool) {
+        self.restarts.stops.record_knock(run, is_refused);
     }
 }
 

@@ -124,10 +124,13 @@ pub(crate) fn chosen<'a>(matches: &'a ArgMatches, name: &str) -> Option<&'a str>
 /// The node name that the user gives. A name that is copied from a page or a terminal may have
 /// invisible characters around it. No node name contains them.
 pub(crate) fn node_name(matches: &ArgMatches, name: &str) -> Option<String> {
-    let visible = |text: &str| -> String {
-        text.chars().filter(|sign| !canary_core::is_invisible(*sign)).collect()
-    };
-    chosen(matches, name).map(|text| visible(text).trim().to_owned())
+    chosen(matches, name).map(visible_name)
+}
+
+/// A pasted name, without its invisible characters.
+pub(crate) fn visible_name(text: &str) -> String {
+    let visible: String = text.chars().filter(|sign| !canary_core::is_invisible(*sign)).collect();
+    visible.trim().to_owned()
 }
 
 pub(crate) fn form(matches: &ArgMatches) -> Form {

@@ -31,9 +31,9 @@ use tokio_util::sync::CancellationToken;
 use crate::cluster::state::StateStore;
 use crate::diagnosis::{Explained, explain};
 use crate::history::Archive;
-use crate::kept;
 use crate::networks::{Additional, call_roll};
 use crate::setup::Reviews;
+use crate::{kept, stopped_hosts};
 
 /// The access to the settings of a bot that runs as a process.
 #[derive(Clone)]
@@ -132,6 +132,7 @@ pub async fn serve(
         source.networks.push((network.name, NetworkSource::Own(Arc::new(own))));
     }
     tasks.spawn(facts);
+    tasks.spawn(stopped_hosts::watch(Arc::clone(&driver)));
     if let Some(archive) = source.archive.clone() {
         tasks.spawn(archive.retire_former_name());
     }

@@ -25,6 +25,7 @@ mod reloader;
 pub mod secrets;
 pub mod setup;
 mod small_files;
+mod stopped_hosts;
 pub mod systemd;
 mod test_key;
 mod threads;

@@ -12,7 +12,9 @@ use canary_config::exposure::MeshAccess;
 use canary_config::local::Local;
 use canary_config::{Join, Settings};
 use canary_core::reach::{RuleKind, Rules};
-use canary_core::{MemberList, RowEntry, Topic};
+use canary_core::{MemberList, Snapshot};
+use canary_insight::restarts::Goodbye;
+use canary_insight::rollout;
 use canary_net::Token;
 use canary_node::{Bot, End};
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -282,10 +284,10 @@ async fn run_at(
     });
     let mut moving = run_apart("address", moving)?;
     let leave = async |bot: Bot, bots: Vec<Bot>| {
-        let will_return = systemd::will_return();
-        info!(will_return, "leaving the mesh");
+        let goodbye = goodbye(&bot.snapshot());
+        info!(will_return = goodbye == Some(Goodbye::Restart), "leaving the mesh");
         systemd::stopping();
-        say_goodbye(bot, bots, will_return).await
+        say_goodbye(bot, bots, goodbye).await
     };
     let end = tokio::select! {
         _ = signals.terminate.recv() => leave(bot, bots).await,
@@ -305,7 +307,7 @@ async fn run_at(
             let members = bot.snapshot().member_list();
             // Peers that are still reachable learn that the bot leaves. The others find the new
             // incarnation by themselves.
-            say_goodbye(bot, bots, true).await;
+            say_goodbye(bot, bots, Some(Goodbye::Restart)).await;
             stop.cancel();
             let _ = tokio::join!(serving, ended);
             return Ok(Stop::Moved { to, members });
@@ -340,9 +342,19 @@ async fn run_at(
     }
 }
 
-/// Leaves the mesh on all networks. The others miss a bot that `will_return` if it does not.
-async fn say_goodbye(bot: Bot, additional: Vec<Bot>, will_return: bool) -> End {
-    if let Some(entry) = RowEntry::new(Topic::Returning, vec![1]).filter(|_| will_return) {
+/// What the bot tells the others when a signal stops it. `None` if they shouldn't miss it.
+fn goodbye(snapshot: &Snapshot) -> Option<Goodbye> {
+    if systemd::will_return() {
+        return Some(Goodbye::Restart);
+    }
+    let is_pod = std::env::var_os("KUBERNETES_SERVICE_HOST").is_some();
+    let is_understood = rollout::awaiting_upgrade(snapshot).is_empty();
+    (is_understood && !is_pod && !systemd::is_removed()).then_some(Goodbye::Stop)
+}
+
+/// Leaves the mesh on all networks.
+async fn say_goodbye(bot: Bot, additional: Vec<Bot>, goodbye: Option<Goodbye>) -> End {
+    if let Some(entry) = goodbye.and_then(Goodbye::entry) {
         bot.reader().publish_entry(entry, false);
     }
     let additional: tokio::task::JoinSet<_> = additional.into_iter().map(Bot::leave).collect();

@@ -50,8 +50,17 @@ pub(crate) fn stopping() {
 /// Whether the bot stops for a restart or a reboot. The unit then creates this entry before it sends
 /// the signal. Only root can ask systemd at that time, because D-Bus may have stopped.
 pub(crate) fn will_return() -> bool {
+    has_runtime_entry("returning")
+}
+
+/// Whether the bot stops because its package is being removed, whose script creates this entry.
+pub(crate) fn is_removed() -> bool {
+    has_runtime_entry("removed")
+}
+
+fn has_runtime_entry(name: &str) -> bool {
     let directory = std::env::var_os("RUNTIME_DIRECTORY");
-    directory.is_some_and(|directory| Path::new(&directory).join("returning").exists())
+    directory.is_some_and(|directory| Path::new(&directory).join(name).exists())
 }
 
 /// Notifies the watchdog, if there is one, while the loop of the bot runs. If the bot hangs, the

@@ -13,6 +13,7 @@ pub(crate) mod attempts;
 pub(crate) mod block;
 pub(crate) mod counts;
 pub(crate) mod failures;
+pub(crate) mod goodbye;
 pub(crate) mod groups;
 pub(crate) mod long_paths;
 pub(crate) mod lost;

@@ -18,5 +18,6 @@ mod refused;
 mod routes;
 mod shapes;
 mod shared;
+mod stops;
 mod support;
 mod verdict;

@@ -7,7 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use canary_core::{Instance, Now, RowEntry, Snapshot, Time, Topic};
 use canary_insight::clock::apart;
-use canary_insight::restarts::Restarts;
+use canary_insight::restarts::{Restarts, Stops};
 use canary_insight::silences::recoveries::Recoveries;
 use canary_insight::silences::{Silence, Silences};
 use canary_insight::{Assessment, Latest, Output};
@@ -17,6 +17,7 @@ use crate::down::Down;
 
 pub(super) const SILENCES_FILE: &str = "silences";
 pub(super) const RESTARTS_FILE: &str = "restarts";
+pub(super) const STOPS_FILE: &str = "stops";
 /// The silences file has a wall-clock time, so it's rewritten if the clock jumps by more than this.
 const CLOCK_JUMP_MAX: Duration = Duration::from_secs(5);
 /// The longest gap between exchanges of silences. Observations usually come sooner.
@@ -87,10 +88,12 @@ impl SilenceList {
     }
 }
 
-/// The nodes that this bot expects back from a restart.
+/// The nodes that this bot expects back from a restart or a stop.
 #[derive(Debug, Default)]
 pub(super) struct RestartList {
     pub(super) restarts: Restarts,
+    pub(super) stops: Stops,
+    stored_stops: Latest<Vec<(Instance, u64)>>,
     published: Latest<Vec<(Instance, bool, u64)>>,
     /// The first exchange may settle every stored restart, and the file must still be rewritten then.
     is_restored: bool,
@@ -104,9 +107,21 @@ impl RestartList {
         true
     }
 
+    pub(super) fn restore_stops(&mut self, text: &str, now: Now) -> bool {
+        let Ok(packed) = STANDARD.decode(text.trim()) else { return false };
+        self.stops.restore(&packed, now.time);
+        self.stored_stops.replace(self.stops.version(now.time));
+        true
+    }
+
     /// Exchanges the list with the other bots, and stores it.
     pub(super) fn exchange(&mut self, snapshot: &Snapshot, outputs: &mut Vec<Output>) {
         let now = snapshot.now.time;
+        self.stops.observe(snapshot, &mut self.restarts);
+        if self.stored_stops.replace(self.stops.version(now)) {
+            let text = STANDARD.encode(self.stops.pack(now));
+            outputs.push(Output::File { name: STOPS_FILE.to_owned(), text });
+        }
         self.restarts.observe(snapshot);
         let is_restored = std::mem::take(&mut self.is_restored);
         if self.published.replace(self.restarts.version(now)) || is_restored {

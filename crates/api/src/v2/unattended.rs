@@ -25,7 +25,7 @@ impl LastRunner<'_> {
     pub(super) fn reason(&self) -> String {
         let state = match self.absence {
             Some(Absence::Rebooting) => "is rebooting",
-            Some(Absence::Overdue) => "didn't come back from a reboot",
+            Some(Absence::Overdue) => "shut down and didn't come back",
             Some(Absence::Stopped | Absence::Removed) => "was stopped",
             None if self.node.status == Status::Dead => "is unreachable",
             None => "isn't sending results",

@@ -238,7 +238,7 @@ impl Status {
             let one = |gone: &Gone| {
                 let note = match gone.absence.as_deref() {
                     Some("rebooting") => " (rebooting)",
-                    Some("overdue") => " (overdue after a reboot)",
+                    Some("overdue") => " (overdue)",
                     _ => "",
                 };
                 format!("{} at {} UTC{note}", printable(&gone.name), time(&gone.at))

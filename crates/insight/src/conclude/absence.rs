@@ -8,6 +8,7 @@ use canary_core::{Instance, MemberView, NodeName, Snapshot, Status, Time};
 use super::reboots::is_rebooting;
 use crate::find::restarts::awaited;
 use crate::model::limits::RESTART_WAIT;
+use crate::read::goodbye::Goodbye;
 use crate::read::removals::removed_runs;
 
 /// Why a node has left.
@@ -17,7 +18,7 @@ pub enum Absence {
     Stopped,
     /// It has announced a restart or a reboot.
     Rebooting,
-    /// It did so too long ago.
+    /// It did so too long ago, or was stopped that long ago on a host that's still up.
     Overdue,
     /// It was removed from the mesh.
     Removed,
@@ -62,6 +63,8 @@ impl Absences {
             Some(Absence::Removed)
         } else if away.is_some_and(|away| *away >= RESTART_WAIT) {
             Some(Absence::Overdue)
+        } else if Goodbye::of(node, self.now) == Some(Goodbye::Stop) {
+            Some(Absence::Stopped)
         } else if away.is_some() || is_rebooting(node, self.now) {
             Some(Absence::Rebooting)
         } else {

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use canary_core::{MemberView, Snapshot, Status, Time, Topic};
+use canary_core::{MemberView, Snapshot, Time};
 
 use crate::find::service_check::node_of;
 use crate::model::limits::RESTART_WAIT;
+use crate::read::goodbye::Goodbye;
 use crate::types::clock::wall;
 use crate::types::incident::IncidentState;
 use crate::wording::add_rebooting;
@@ -30,7 +31,5 @@ pub(crate) fn add_notes(open: &mut [Arc<IncidentState>], snapshot: &Snapshot) {
 
 /// A node that is overdue has an incident of its own, which says that it didn't come back.
 pub(super) fn is_rebooting(node: &MemberView, now: Time) -> bool {
-    node.status == Status::Left
-        && now.since(node.since) < RESTART_WAIT
-        && node.row.as_ref().is_some_and(|row| row.entry(Topic::Returning, now).is_some())
+    Goodbye::of(node, now) == Some(Goodbye::Restart) && now.since(node.since) < RESTART_WAIT
 }

@@ -1,6 +1,7 @@
-//! The source of nodes that did not come back from a restart.
+//! The source of nodes that did not come back from a restart or a stop.
 
 mod list;
+mod stops;
 
 use std::time::Duration;
 
@@ -8,7 +9,9 @@ use canary_core::{NodeName, Snapshot, Status};
 
 use self::list::Restart;
 pub use self::list::Restarts;
+pub use self::stops::{KNOCK_INTERVAL, Stops};
 use crate::model::limits::{RESTART_WAIT, SETUP_LASTS_MIN};
+pub use crate::read::goodbye::Goodbye;
 use crate::types::facts::reported::Reported;
 use crate::types::finding::{Finding, Key};
 use crate::types::incident::{Culprit, Kind};

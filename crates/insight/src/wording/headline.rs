@@ -150,10 +150,10 @@ impl Headline<'_> {
             Kind::VersionSkew => format!("{who} {is} running a different version from the rest"),
             Kind::OriginalStuck => format!("the Go bot on {who} {is} stuck"),
             Kind::NodeRefused => format!("{who} {cannot} join the mesh"),
-            Kind::NodeNotBack => format!(
-                "{who} {} after a restart",
-                tense.verb("didn't come back", "was slow to come back")
-            ),
+            Kind::NodeNotBack => match tense {
+                Tense::Present => format!("{who} shut down and didn't come back"),
+                Tense::Past => format!("{who} {is} slow to come back"),
+            },
             Kind::LargePacketsLost(_) => format!("large packets {way} {are} being dropped"),
             Kind::ShortBreaks(_) => format!("connections {way} {keep} stalling briefly"),
             Kind::ConnectionsCut(_) => format!("established connections {way} {keep} dropping"),

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use canary_core::{RefusedFor, Release, Wall};
+use canary_core::{NodeName, RefusedFor, Release, Wall};
 
 use super::sentence::{Clause, Draft};
 use crate::format::{clock, count, dated, inflect, list, rounded_length};
@@ -80,13 +80,28 @@ pub(super) fn certificate_expires(owner: &Culprit, at: Wall) -> Draft {
 fn not_back(culprit: &Culprit) -> Draft {
     let nodes = culprit.nodes();
     let has = inflect(nodes.len(), "has", "have");
+    let it_is = inflect(nodes.len(), "it's", "they're");
     Draft::new(
-        format!("{} shut down for a restart or reboot, and {has} been offline", list(nodes)),
-        "Check that the host is up, then run `journalctl -u canary-bot` there",
+        format!("{} shut down, and {has} been offline", list(nodes)),
+        format!(
+            "Check that the host is up, then run `journalctl -u canary-bot` there. If {it_is} gone \
+             for good, run `canary-bot forget {}`",
+            arguments(nodes)
+        ),
     )
     .with_evidence(
         "this incident stays open until the bot is back, or you run `canary-bot forget`".to_owned(),
     )
+}
+
+/// The names for a command that people will paste, or a placeholder if a shell might act on them.
+fn arguments(nodes: &[NodeName]) -> String {
+    const LISTED_MAX: usize = 12;
+    let names = Vec::from_iter(nodes.iter().map(NodeName::as_str));
+    let are_plain = names.iter().all(|name| {
+        !name.starts_with('-') && name.chars().all(|of| of.is_alphanumeric() || ".-_".contains(of))
+    });
+    if are_plain && names.len() <= LISTED_MAX { names.join(" ") } else { "NODE...".to_owned() }
 }
 
 fn wrong_clock(node: &Culprit, ahead_millis: i64) -> Draft {

@@ -23,7 +23,7 @@ pub struct Node {
     pub is_self: bool,
     /// `alive`, `suspect`, `dead` or `left`.
     pub state: String,
-    /// Why it has left: `stopped`, `rebooting`, `overdue` if it didn't come back from a reboot, or
+    /// Why it has left: `stopped`, `rebooting`, `overdue` if it didn't come back in time, or
     /// `removed`. Absent in the other states.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub absence: Option<String>,

@@ -12,7 +12,7 @@ import { html } from "../shared/html.js";
 const ABSENCES = {
   stopped: { tone: "unknown", label: "Stopped", why: "Its bot was stopped cleanly." },
   rebooting: { tone: "silenced", label: "Rebooting", why: "It announced a reboot or a restart." },
-  overdue: { tone: "warning", label: "Overdue", why: "It hasn't come back from a reboot." },
+  overdue: { tone: "warning", label: "Overdue", why: "It shut down and hasn't come back." },
   removed: { tone: "unknown", label: "Removed", why: "It was removed from the mesh." },
 };
 

@@ -7,11 +7,10 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use canary_core::{
-    Instance, MemberView, NodeName, Reader, Row, Snapshot, Status, Time, Topic, put_varint,
-};
+use canary_core::{Instance, MemberView, NodeName, Reader, Row, Snapshot, Time, Topic, put_varint};
 
 use crate::model::limits::{RESTART_WAIT, SETUP_LASTS_MIN};
+use crate::read::goodbye::Goodbye;
 use crate::read::removals::is_removed;
 
 /// A node is missed for as long as a dead one is by default.
@@ -35,7 +34,7 @@ pub struct Restarts {
 
 #[derive(Clone, Debug)]
 pub(super) struct Restart {
-    run: Instance,
+    pub(super) run: Instance,
     pub(super) name: NodeName,
     /// The time that had passed since the goodbye at `noted_at`. A goodbye may be older than the
     /// clock of this bot.
@@ -48,11 +47,22 @@ pub(super) struct Restart {
 }
 
 impl Restart {
-    fn away(&self, now: Time) -> Duration {
+    pub(super) fn of_member(member: &MemberView, now: Time) -> Self {
+        Self {
+            run: member.record.instance,
+            name: member.record.name.clone(),
+            away: now.since(member.since),
+            noted_at: now,
+            is_settled: false,
+            listed_at: None,
+        }
+    }
+
+    pub(super) fn away(&self, now: Time) -> Duration {
         self.away.saturating_add(now.since(self.noted_at))
     }
 
-    fn pack(&self, out: &mut Vec<u8>, now: Time) {
+    pub(super) fn pack(&self, out: &mut Vec<u8>, now: Time) {
         put_varint(out, self.run.0);
         put_varint(out, self.away(now).as_secs());
         out.push(self.is_settled.into());
@@ -66,7 +76,7 @@ impl Restart {
         std::iter::from_fn(|| Self::read(&mut reader, age, now)).collect()
     }
 
-    fn read(reader: &mut Reader<'_>, age: Duration, now: Time) -> Option<Self> {
+    pub(super) fn read(reader: &mut Reader<'_>, age: Duration, now: Time) -> Option<Self> {
         let run = Instance(reader.varint().ok()?);
         let away = Duration::from_secs(reader.varint().ok()?).saturating_add(age);
         let is_settled = reader.byte().ok()? != 0;
@@ -111,17 +121,8 @@ impl Restarts {
     /// Reads goodbyes and the lists of other bots, and notes which nodes are back.
     pub fn observe(&mut self, snapshot: &Snapshot) {
         let now = snapshot.now.time;
-        for member in snapshot.nodes().filter(|member| member.status == Status::Left) {
-            if member.row.as_ref().is_some_and(|row| row.entry(Topic::Returning, now).is_some()) {
-                self.merge(Restart {
-                    run: member.record.instance,
-                    name: member.record.name.clone(),
-                    away: now.since(member.since),
-                    noted_at: now,
-                    is_settled: false,
-                    listed_at: None,
-                });
-            }
+        for member in snapshot.nodes().filter(|of| Goodbye::of(of, now) == Some(Goodbye::Restart)) {
+            self.merge(Restart::of_member(member, now));
         }
         let mut rows: Vec<_> = snapshot.present().filter_map(|of| of.row.as_ref()).collect();
         self.next_list = (self.next_list + LISTS_READ_MAX) % rows.len().max(1);
@@ -140,7 +141,12 @@ impl Restarts {
         }
     }
 
-    fn merge(&mut self, other: Restart) {
+    /// Whether a stopped run needs no more watching: it's listed here, back, or gone for good.
+    pub(super) fn knows_outcome(&self, stopped: &Restart, snapshot: &Snapshot) -> bool {
+        self.runs.contains_key(&stopped.run) || stopped.has_ended(&BTreeSet::new(), snapshot)
+    }
+
+    pub(super) fn merge(&mut self, other: Restart) {
         if let Some(own) = self.runs.get_mut(&other.run) {
             own.is_settled |= other.is_settled;
             own.listed_at = own.listed_at.max(other.listed_at);

@@ -32,7 +32,7 @@ pub(crate) enum Reported {
     VersionSkew { common: Release, nodes_by_release: BTreeMap<Release, usize> },
     /// This bot knows no other node, and no target admits it.
     Alone { why: WhyAlone, problems: Vec<JoinProblem> },
-    /// The nodes left for a restart or a reboot, and are overdue.
+    /// The nodes left for a restart or a reboot, or were stopped, and are overdue.
     NotBack,
     /// The host asks to join, and is refused.
     RefusedHost(RefusedJoiner),

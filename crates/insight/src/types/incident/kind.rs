@@ -90,7 +90,7 @@ pub enum Kind {
     LossLimitExceeded,
     /// Paths are slower than their reachability rule allows.
     RttLimitExceeded,
-    /// A bot stopped for a restart or a reboot, and has not come back.
+    /// A bot was restarted, or stopped on a host that's still up, and has not come back.
     NodeNotBack,
 }
 
