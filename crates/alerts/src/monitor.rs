@@ -24,8 +24,8 @@ use canary_insight::setup::DeliveryFailure;
 use canary_insight::silences::Silence;
 use canary_insight::silences::victims::{Victim, Victims};
 use canary_insight::{
-    Assessment, BASELINE_LOSS_FILE, Id, NetworkView, NotificationRecord, Observation, Observer,
-    ObserverInput, ObserverOutput, Output, Restored, WaitingFinding,
+    Assessment, Assignments, BASELINE_LOSS_FILE, Id, NetworkView, NotificationRecord, Observation,
+    Observer, ObserverInput, ObserverOutput, Output, Restored, WaitingFinding,
 };
 
 use self::baselines::{BASELINES_FILE, BaselineFile};
@@ -46,6 +46,7 @@ use crate::receivers::{AlertCounts, Alerts, ReleasedAlerts};
 pub struct Monitor {
     silences: SilenceList,
     windows: Windows,
+    assignments: Arc<Assignments>,
     restarts: RestartList,
     baselines: BaselineFile,
     check_edits: EditLog,
@@ -66,6 +67,7 @@ impl Monitor {
         Self {
             silences: SilenceList::default(),
             windows: Windows::default(),
+            assignments: Arc::default(),
             restarts: RestartList::default(),
             baselines: BaselineFile::default(),
             check_edits: EditLog::default(),
@@ -155,7 +157,11 @@ impl Monitor {
     pub fn begin_observation(&mut self, main: &Snapshot) -> ObserverInput {
         self.restarts.exchange(main, &mut self.outputs);
         self.exchange_silences(main);
-        ObserverInput { silences: self.silences(), restored: std::mem::take(&mut self.restored) }
+        ObserverInput {
+            silences: self.silences(),
+            assignments: Arc::clone(&self.assignments),
+            restored: std::mem::take(&mut self.restored),
+        }
     }
 
     /// Processes the observer's output. `main` may be newer than the snapshot that was observed.
@@ -216,6 +222,11 @@ impl Monitor {
     /// Replaces the maintenance windows. They apply from the next observation on.
     pub fn set_windows(&mut self, windows: Vec<Window>) {
         self.windows.replace(windows);
+    }
+
+    /// Replaces the checks that only other nodes run, so that this bot notices when none does.
+    pub fn set_assignments(&mut self, assignments: Arc<Assignments>) {
+        self.assignments = assignments;
     }
 
     /// Adds a silence, or records that one has ended.

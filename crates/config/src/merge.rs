@@ -21,6 +21,8 @@ pub struct Merged {
     pub rules: Rules,
     pub windows: Vec<Window>,
     pub check_labels: CheckLabels,
+    /// The checks of the mesh file that only other nodes run.
+    pub other_checks: Vec<CheckSetting>,
     /// A digest of the local checks that the mesh file lacks. It should be the same on all hosts.
     pub local_checks: u32,
     /// The entries of the mesh file that lose to local ones, such as `check shop`.
@@ -36,6 +38,7 @@ impl Merged {
         let check_labels = check_labels(&local.checks, &mesh);
         let mut merged =
             Self { check_labels, windows: mesh.windows, problems: mesh.skipped, ..Self::default() };
+        merged.other_checks = mesh.other_checks;
         merged.add_checks(local.checks, mesh.checks, node);
         merged.add_receivers(local.receivers, mesh.receivers);
         let watchdogs = local.watchdog.as_ref().zip(mesh.watchdog.as_ref());

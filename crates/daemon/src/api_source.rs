@@ -29,6 +29,7 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use crate::cluster::state::StateStore;
+use crate::configuration::Handle;
 use crate::diagnosis::{Explained, explain};
 use crate::history::Archive;
 use crate::networks::{Additional, call_roll};
@@ -39,7 +40,7 @@ use crate::{kept, stopped_hosts};
 #[derive(Clone)]
 pub struct Configured {
     pub reviews: Reviews,
-    pub mesh_file: Arc<dyn MeshFileSource>,
+    pub mesh_file: Arc<Handle>,
 }
 
 /// Serves the API of the bot behind `reader` on `listener` until `stop`: REST, `/metrics` and the
@@ -132,6 +133,12 @@ pub async fn serve(
         source.networks.push((network.name, NetworkSource::Own(Arc::new(own))));
     }
     tasks.spawn(facts);
+    if let Some(Configured { mesh_file, .. }) = source.configured.clone() {
+        let driver = Arc::clone(&driver);
+        tasks.spawn(mesh_file.follow_assignments(move |assignments| {
+            driver.call(|monitor, _| monitor.set_assignments(assignments));
+        }));
+    }
     tasks.spawn(stopped_hosts::watch(Arc::clone(&driver)));
     if let Some(archive) = source.archive.clone() {
         tasks.spawn(archive.retire_former_name());
@@ -411,7 +418,7 @@ impl Source for ReaderSource {
     }
 
     fn mesh_file(&self) -> Option<Arc<dyn MeshFileSource>> {
-        self.configured.as_ref().map(|configured| Arc::clone(&configured.mesh_file))
+        self.configured.as_ref().map(|configured| Arc::clone(&configured.mesh_file) as _)
     }
 
     fn transport(&self) -> Transport {

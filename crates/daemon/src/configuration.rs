@@ -23,7 +23,7 @@ use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
 use self::applier::{Applied, Applier};
-pub(crate) use self::handle::Handle;
+pub use self::handle::Handle;
 use self::keeper::Keeper;
 use self::stored::StoredFile;
 use crate::error::DaemonError;

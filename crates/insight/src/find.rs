@@ -1,7 +1,7 @@
 //! Step 2: each source returns its findings, the problems that it sees now.
 //!
 //! The sources are [`reported`], [`diagnosis`], [`restarts`], [`reach`], [`service_check`],
-//! [`cluster`], [`pulse`] and [`networks`]. The diagnosis uses [`search`] and [`route`]. [`links`]
+//! [`unassigned`], [`cluster`], [`pulse`] and [`networks`]. The diagnosis uses [`search`] and [`route`]. [`links`]
 //! finds the place of a loss.
 
 pub mod cluster;
@@ -17,3 +17,4 @@ pub mod roll;
 mod route;
 mod search;
 pub mod service_check;
+pub(crate) mod unassigned;

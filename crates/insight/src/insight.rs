@@ -9,7 +9,7 @@ use canary_core::{Now, SearchOrder, Snapshot, Wall};
 use crate::conclude::networks::name_incidents;
 use crate::conclude::silences::{Silence, SilenceMarker};
 use crate::conclude::verdict::PairTally;
-use crate::conclude::{reboots, verdict};
+use crate::conclude::{reboots, rollout, verdict};
 use crate::find::cluster::Clusters;
 use crate::find::diagnosis::Diagnosis;
 use crate::find::links::Links;
@@ -22,6 +22,7 @@ use crate::find::reported::alone::Goodbyes;
 use crate::find::reported::clocks::Clocks;
 use crate::find::reported::{silent_joiners, unheard};
 use crate::find::service_check::ServiceFaults;
+use crate::find::unassigned::{Assignments, Unassigned};
 use crate::find::{networks, reported, restarts, service_check};
 use crate::model::limits::ATTEMPT;
 use crate::read::matrix::Matrix;
@@ -41,6 +42,7 @@ pub struct Insight {
     diagnosis: Diagnosis,
     reach: Reach,
     services: ServiceFaults,
+    unassigned: Unassigned,
     clusters: Clusters,
     pulses: Pulses,
     links: Links,
@@ -53,6 +55,7 @@ pub struct Insight {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Surroundings<'a> {
     pub(crate) silences: &'a [Silence],
+    pub(crate) assignments: Option<&'a Assignments>,
     /// The open incidents that other bots list.
     pub(crate) published: &'a [PublishedIncident<'a>],
     /// The names of the additional networks of this bot.
@@ -116,6 +119,16 @@ impl Insight {
     ) -> Assessment {
         let snapshot = &*self.read(snapshot);
         let mut findings = self.find(snapshot);
+        if let Some(assigned) = around.assignments {
+            let (earlier, tracker) = (findings.all(), &self.tracker);
+            findings.add(self.unassigned.findings(
+                assigned,
+                is_file_agreed,
+                earlier,
+                tracker,
+                snapshot,
+            ));
+        }
         self.refine(snapshot, &mut findings, None, around);
         let main = MainNetwork { snapshot, tracker: &self.tracker, present: findings.all() };
         findings.carry_over(networks::findings(around.additional, around.published, main));
@@ -266,4 +279,13 @@ impl Insight {
             networks: Vec::new(),
         }
     }
+}
+
+/// Whether this bot knows the mesh and has its newest file, and every bot judges by that file. A 0.6.0
+/// bot doesn't, so it would resolve an alert about a check that no node runs.
+fn is_file_agreed(snapshot: &Snapshot) -> bool {
+    let own = snapshot.own_row.as_deref();
+    snapshot.settled
+        && rollout::newest(snapshot).is_none_or(|newest| rollout::lag(own, true, newest).is_none())
+        && rollout::awaiting_upgrade(snapshot).is_empty()
 }

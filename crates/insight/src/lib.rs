@@ -59,6 +59,7 @@ mod types;
 mod wording;
 
 pub use conclude::{absence, declared, rollout, setup, silences};
+pub use find::unassigned::Assignments;
 pub use find::{cluster, links, pulse, reach, restarts, roll, service_check};
 pub use insight::Insight;
 pub use model::pace::pause_after;

@@ -20,6 +20,7 @@ use crate::conclude::silences::Silence;
 use crate::find::networks::MainNetwork;
 use crate::find::published;
 use crate::find::pulse::baseline_loss::BaselineLoss;
+use crate::find::unassigned::Assignments;
 use crate::insight::{Insight, Surroundings};
 use crate::types::assessment::NetworkView;
 use crate::types::incident::Id;
@@ -39,6 +40,8 @@ pub struct Observation {
 pub struct ObserverInput {
     /// The silences of the main network.
     pub silences: Vec<Silence>,
+    /// The checks that only other nodes run.
+    pub assignments: Arc<Assignments>,
     /// State from the previous run that the observer hasn't got yet.
     pub restored: Vec<Restored>,
 }
@@ -100,7 +103,7 @@ impl Observer {
     /// `additional` has the snapshot of each additional network in which this host takes part.
     pub fn observe(
         &mut self,
-        ObserverInput { silences, restored }: ObserverInput,
+        ObserverInput { silences, assignments, restored }: ObserverInput,
         main: &Snapshot,
         additional: &BTreeMap<String, Arc<Snapshot>>,
     ) -> ObserverOutput {
@@ -108,8 +111,12 @@ impl Observer {
             self.restore(state);
         }
         let published = published::read(main, self.insight.corrected(main.now));
-        let around =
-            Surroundings { silences: &silences, published: &published, ..Surroundings::default() };
+        let around = Surroundings {
+            silences: &silences,
+            assignments: Some(&assignments),
+            published: &published,
+            ..Surroundings::default()
+        };
         let before = MainNetwork { snapshot: main, tracker: self.insight.tracker(), present: &[] };
         let measured = self.networks.assess(additional, before, around);
         let around =

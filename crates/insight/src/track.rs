@@ -254,9 +254,9 @@ impl Tracker {
             if self.continues_outage(finding, now.time) {
                 finding.key = Key::pairs(Layer::Failing, &finding.culprit);
             }
-            // These follow from a date, so a restart needn't hide them while they're confirmed again.
-            let is_overdue =
-                finding.kind == Kind::CertificateExpiring || finding.kind == Kind::NodeNotBack;
+            // These follow from a date or the mesh file, so a restart needn't hide them while they're confirmed again.
+            let is_overdue = matches!(finding.kind, Kind::CertificateExpiring | Kind::NodeNotBack)
+                || finding.is_unassigned_check();
             if is_overdue && self.is_resumed(&finding.key) {
                 finding.lasts_min = LASTS_MIN;
             }

@@ -20,4 +20,5 @@ mod shapes;
 mod shared;
 mod stops;
 mod support;
+mod unassigned;
 mod verdict;

@@ -142,7 +142,10 @@ fn removals<'a>(
             true => !followed.is_listed,
             false => covers_only_removed(check, followed, alert),
         };
-        (is_own && followed.was_troubled_at(since)).then_some((check, since))
+        // A check that has lost its nodes is in no row either, but it has a warning of its own.
+        let mut open = round.assessment.open.iter().filter(|of| of.course == Course::Setup);
+        let is_unassigned = !alert.is_outage && open.any(|of| of.checks.contains(check));
+        (is_own && !is_unassigned && followed.was_troubled_at(since)).then_some((check, since))
     })
 }
 

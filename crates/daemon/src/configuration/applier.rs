@@ -1,13 +1,16 @@
 //! Gives each part of a running bot its share of the configuration.
 
+use std::sync::Arc;
+
 use canary_config::entries::Entries;
 use canary_config::local::Local;
 use canary_config::merge::Merged;
 use canary_core::Record;
 use canary_delivery::alerts::{Destinations, receivers_digest};
+use canary_insight::Assignments;
 use canary_mesh_file::Revision;
 use canary_net::Live;
-use canary_node::Reader;
+use canary_node::{CheckSetting, Reader};
 
 use crate::outbound::Outbound;
 
@@ -27,6 +30,7 @@ pub(crate) struct Applied {
     pub(crate) has_named_checks: bool,
     /// A digest of all receivers.
     pub(crate) receivers: u32,
+    pub(super) assignments: Arc<Assignments>,
     pub(super) overridden: Vec<String>,
     pub(super) problems: Vec<String>,
 }
@@ -55,6 +59,7 @@ impl Applier {
             local_checks: merged.local_checks,
             has_named_checks: merged.checks.iter().any(|check| !check.is_host()),
             receivers: receivers_digest(destinations.receivers.as_ref()),
+            assignments: Arc::new(assignments(&merged.other_checks)),
             overridden: merged.overridden,
             problems: merged.problems,
         };
@@ -66,4 +71,13 @@ impl Applier {
         self.destinations.swap(destinations);
         applied
     }
+}
+
+/// `host` stands for checks that a node discovers, which go when that node does.
+fn assignments(checks: &[CheckSetting]) -> Assignments {
+    let mut all = Assignments::new();
+    for setting in checks.iter().filter(|setting| !setting.is_host()) {
+        all.entry(setting.from().to_vec()).or_default().push(setting.check().clone());
+    }
+    all
 }

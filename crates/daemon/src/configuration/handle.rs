@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex};
 
 use canary_api::MeshFileSource;
 use canary_config::write;
+use canary_insight::Assignments;
 use canary_insight::rollout::Stamp;
 use canary_net::{Boxed, Live, lock};
 use canary_node::{FileKeeper, Reader};
@@ -48,6 +49,15 @@ impl Handle {
 
     pub(super) fn for_peers(&self) -> Arc<dyn FileKeeper> {
         Arc::new(PeerHandle(self.requests.clone()))
+    }
+
+    /// Passes on the checks that only other nodes run, now and after each change. Never returns.
+    pub(crate) async fn follow_assignments(self: Arc<Self>, set: impl Fn(Arc<Assignments>)) {
+        let mut in_force = self.in_force.get();
+        loop {
+            set(Arc::clone(&in_force.applied.assignments));
+            in_force = self.in_force.other_than(&in_force).await;
+        }
     }
 
     pub(super) fn add_events(&self, events: Vec<Event>) {

@@ -148,6 +148,11 @@ impl Finding {
         self.layer() == Some(Layer::Failing)
     }
 
+    /// Whether it's about checks that no node runs.
+    pub(crate) fn is_unassigned_check(&self) -> bool {
+        matches!(self.statement, Statement::Check(CheckProblem::Unassigned { .. }))
+    }
+
     /// How it goes on and ends.
     pub(crate) fn course(&self) -> Course {
         match &self.statement {

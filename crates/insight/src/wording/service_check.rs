@@ -28,6 +28,20 @@ pub(super) fn describe(problem: &CheckProblem, culprit: &Culprit) -> Draft {
             draft.service = Some(FailingService::new(checks, ServiceSymptom::Unmeasured));
             draft.with_evidence(format!("{culprit} {has} no result on any node"))
         }
+        CheckProblem::Unassigned { checks, from, last } => {
+            let mut draft = Draft::new(
+                format!("No node has been checking {culprit}"),
+                format!(
+                    "The service may be up or down. Start a bot that matches {} and gets the mesh \
+                     file, or change the check's `from`",
+                    list(from)
+                ),
+            );
+            draft.service = Some(FailingService::new(checks, ServiceSymptom::Unmeasured));
+            draft.evidence.push(format!("no live node with the mesh file matches {}", list(from)));
+            draft.evidence.extend(last.iter().map(|node| format!("{node} has left the mesh")));
+            draft
+        }
         CheckProblem::CertificateExpires(at) => certificate_expires(culprit, *at),
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
+use canary_core::reach::Side;
 use canary_core::{Failure, NodeName, ServiceCheck, Wall};
 
 use crate::types::incident::{Delay, Impairment};
@@ -16,6 +17,8 @@ pub(crate) enum CheckProblem {
     Impaired(ImpairedChecks),
     /// No host has a result of these checks. One of them may know why.
     Unmeasured { checks: Vec<ServiceCheck>, reason: Option<String> },
+    /// No live node matches the `from` of these checks. `last` is the one that left most recently.
+    Unassigned { checks: Vec<ServiceCheck>, from: Vec<Side>, last: Option<NodeName> },
     /// The certificate of the service expires soon.
     CertificateExpires(Wall),
 }
@@ -29,6 +32,7 @@ impl CheckProblem {
                 let hosts: BTreeSet<_> = impaired.all.iter().flat_map(|one| &one.hosts).collect();
                 hosts.into_iter().cloned().collect()
             }
+            Self::Unassigned { last, .. } => Vec::from_iter(last.clone()),
             Self::Unmeasured { .. } | Self::CertificateExpires(_) => Vec::new(),
         }
     }
@@ -37,7 +41,7 @@ impl CheckProblem {
     pub(crate) fn impairment(&self) -> Option<Impairment> {
         match self {
             Self::Impaired(impaired) => Some(impaired.impairment),
-            Self::Failing(_) | Self::Unmeasured { .. } | Self::CertificateExpires(_) => None,
+            _ => None,
         }
     }
 
@@ -46,7 +50,7 @@ impl CheckProblem {
         match self {
             Self::Failing(failing) => failing.all.iter().map(|one| one.check.clone()).collect(),
             Self::Impaired(impaired) => impaired.all.iter().map(|one| one.check.clone()).collect(),
-            Self::Unmeasured { checks, .. } => checks.clone(),
+            Self::Unmeasured { checks, .. } | Self::Unassigned { checks, .. } => checks.clone(),
             Self::CertificateExpires(_) => Vec::new(),
         }
     }
