@@ -123,7 +123,7 @@ impl Monitor {
     /// at any time.
     pub fn merge(&mut self, name: &str, text: &str, now: Now) {
         match name {
-            SILENCES_FILE => self.silences.silences.restore(text, now),
+            SILENCES_FILE => _ = self.silences.silences.restore(text, now),
             _ => self.alerts.merge(name, text, now),
         }
     }

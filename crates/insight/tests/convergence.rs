@@ -96,7 +96,7 @@ impl Mesh {
                     from.entry(&snapshot)
                 }));
             }
-            Route::File => to.restore(&from.stored(self.lab.now()), self.lab.now()),
+            Route::File => assert!(to.restore(&from.stored(self.lab.now()), self.lab.now())),
         }
     }
 

@@ -35,9 +35,9 @@ pub(super) struct SilenceList {
 
 impl SilenceList {
     pub(super) fn restore(&mut self, text: &str, now: Now) -> bool {
-        self.silences.restore(text, now);
+        let is_intact = self.silences.restore(text, now);
         self.stored.replace(self.silences.all());
-        text.split_once('\n').is_some_and(|(stored_at, _)| stored_at.parse::<u64>().is_ok())
+        is_intact
     }
 
     pub(super) fn is_overdue(&self, now: Time) -> bool {

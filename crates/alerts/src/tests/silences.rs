@@ -290,3 +290,25 @@ fn the_most_silences_that_a_mesh_allows_reach_every_bot_and_so_do_their_ends() {
         assert_eq!(bot.silences.all().iter().filter(|one| one.ended.is_none()).count(), 499);
     }
 }
+
+#[test]
+fn a_file_of_silences_that_was_cut_short_or_changed_is_damaged() {
+    let play = Play::new(1, false);
+    let mut silences = Silences::default();
+    silences.add(play.silence("db-12", 600));
+    silences.add(Silence { id: 2, ..play.silence("db-34", 600) });
+    let stored = silences.stored(play.now());
+    assert!(Silences::default().restore(&stored, play.now()));
+    assert!(!Silences::default().restore(&stored.replace("db-12", "db-13"), play.now()));
+
+    let checksum = stored.lines().nth(2).unwrap();
+    let of_last_release = stored.replace(&format!("{checksum}\n"), "");
+    assert!(Silences::default().restore(&of_last_release, play.now()));
+
+    // Up to its checksum, the file is an empty one of the last release.
+    for length in (0..stored.len()).filter(|length| Some(*length) != stored.find(checksum)) {
+        let mut restored = Silences::default();
+        assert!(!restored.restore(&stored[..length], play.now()), "{length}");
+        assert!(restored.all().iter().all(|silence| silences.all().contains(silence)), "{length}");
+    }
+}

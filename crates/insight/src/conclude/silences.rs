@@ -37,6 +37,8 @@ const KEEPERS: usize = 3;
 /// The first line of the packed form. A bot without silences publishes it, too, which shows that it
 /// honours them.
 const FORMAT: &str = "1";
+/// Starts the line of a stored file that has the hash of everything after it.
+const CHECKSUM: &str = "checksum ";
 /// The copies of a silence expire within this time of each other.
 const COPIES_DIFFER_BY: Duration = Duration::from_secs(5);
 /// Stands in place of the person who ended a silence, if an expired one came back.
@@ -345,17 +347,22 @@ impl Silences {
     }
 
     /// The text from which the next run of this bot restores the silences. The last lines have only
-    /// the id of an expired silence.
+    /// the id of an expired silence. 0.6.0 skips the line with the checksum, as it does any invalid one.
     pub fn stored(&self, now: Now) -> String {
         let lines: String = self.all().iter().map(|silence| silence.pack(now.time)).collect();
         let expired: String = self.expired.iter().map(|id| format!("\n{id:x}")).collect();
-        format!("{}\n{FORMAT}{lines}{expired}\n", now.wall.unix_millis())
+        let body = format!("{lines}{expired}\n");
+        let checksum = stable_hash(body.bytes());
+        format!("{}\n{FORMAT}\n{CHECKSUM}{checksum:x}{body}", now.wall.unix_millis())
     }
 
-    /// Adds the silences of [`Self::stored`].
-    pub fn restore(&mut self, text: &str, now: Now) {
-        let Some((first_line, packed)) = text.split_once('\n') else { return };
-        let Ok(stored_at_millis) = first_line.parse() else { return };
+    /// Adds the silences of [`Self::stored`]. Returns false if the text is damaged, but still uses
+    /// its intact lines.
+    pub fn restore(&mut self, text: &str, now: Now) -> bool {
+        let Some((first_line, rest)) = text.split_once('\n') else { return false };
+        let Ok(stored_at_millis) = first_line.parse() else { return false };
+        // A line that was cut short may name another node, such as db-1 instead of db-12.
+        let packed = rest.rsplit_once('\n').map_or("", |(complete, _)| complete);
         self.stored_at = Wall::from_unix_millis(stored_at_millis);
         let age = now.wall.since(self.stored_at);
         for silence in unpack(packed.as_bytes(), age, now.time) {
@@ -370,7 +377,18 @@ impl Silences {
         let ids = packed.lines().skip(1).filter_map(|line| u32::from_str_radix(line, 16).ok());
         self.expired.extend(ids.take(KEPT_MAX));
         self.end_returned(now.time);
+        is_intact(rest)
     }
+}
+
+/// Checks a file after its first line. One that 0.6.0 wrote has no checksum.
+fn is_intact(text: &str) -> bool {
+    let Some(lines) = text.strip_prefix(FORMAT).filter(|rest| rest.ends_with('\n')) else {
+        return false;
+    };
+    let Some(checked) = lines.strip_prefix(&format!("\n{CHECKSUM}")) else { return true };
+    let (checksum, body) = checked.split_at(checked.find('\n').unwrap_or_default());
+    u64::from_str_radix(checksum, 16) == Ok(stable_hash(body.bytes()))
 }
 
 /// Whether a time has passed by the clocks of most bots. One clock alone decides nothing. Half of
