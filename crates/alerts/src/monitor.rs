@@ -81,16 +81,10 @@ impl Monitor {
 
     /// The names of the files that the monitor stores.
     pub fn files(&self) -> Vec<String> {
-        let lists = [
-            SILENCES_FILE,
-            RESTARTS_FILE,
-            STOPS_FILE,
-            BASELINE_LOSS_FILE,
-            BASELINES_FILE,
-            CHECK_EDITS_FILE,
-        ]
-        .map(str::to_owned);
-        lists.into_iter().chain(self.alerts.files()).collect()
+        let first = [SILENCES_FILE, RESTARTS_FILE, BASELINE_LOSS_FILE, BASELINES_FILE];
+        // The fuzzer's corpus refers to files by position, so new ones go at the end.
+        let last = [CHECK_EDITS_FILE, STOPS_FILE].map(str::to_owned);
+        first.map(str::to_owned).into_iter().chain(self.alerts.files()).chain(last).collect()
     }
 
     /// Restores a file from the previous run. Returns false if the file is damaged, but still uses

@@ -163,7 +163,7 @@ fn an_acknowledgement_ends_check_by_check_and_never_covers_the_next_outage() {
     bot.pass(60, &[("db", ALL), ("shop", ALL)]);
     bot.acknowledge();
     bot.pass(600, &[("db", ALL), ("shop", ALL)]);
-    assert!(bot.report.verdict.contains("ticket (acknowledged by ann)"), "{}", bot.report.verdict);
+    assert_eq!(bot.report.open[0].silence.as_deref(), Some("ticket (acknowledged by ann)"));
 
     bot.pass(20, &[("shop", ALL)]);
     assert_eq!(acknowledged(&bot.silences), ["shop"]);

@@ -321,6 +321,7 @@ export type IncidentRecord = {
   route?: NodeRoute | null;
   runbook: string;
   runbook_url: string;
+  silence_choices?: Array<SilenceChoice>;
   silence_covers: Array<string>;
 };
 
@@ -456,10 +457,11 @@ export type NewRevision = {
 export type NewSilence = {
   by?: string | null;
   covers: Array<string>;
-  duration: string;
+  duration?: string;
   from?: string | null;
   is_reason_explicit?: boolean;
   reason: string;
+  receiver?: string | null;
 };
 
 export type Node = {
@@ -906,13 +908,21 @@ export type Silence = {
   by: string;
   covers: Array<string>;
   ended_by?: string | null;
+  ends_at_recovery?: boolean;
   every?: string | null;
   from: string;
+  from_nodes?: Record<string, Array<string>>;
   id: string;
+  is_acknowledgement?: boolean;
   reason: string;
   severity_limits?: Record<string, string>;
   state: string;
   until: string;
+};
+
+export type SilenceChoice = {
+  receivers: Array<string>;
+  subject: string;
 };
 
 export type Silences = {

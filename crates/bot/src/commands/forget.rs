@@ -14,13 +14,8 @@ use crate::lookup;
 pub(super) fn command() -> Command {
     Command::new("forget")
         .about("Remove dead or stopped nodes from the mesh, which resolves their incident")
-        .arg(
-            Arg::new("node")
-                .required(true)
-                .num_args(1..)
-                .value_name("NODE")
-                .help("Nodes to remove"),
-        )
+        .arg(Arg::new("node").required(true).value_name("NODE").help("Node to remove"))
+        .arg(Arg::new("more").num_args(1..).value_name("MORE").help("More nodes to remove"))
         .arg(Arg::new("by").long("by").value_name("WHO").help(
             "Who is removing the node, as shown in every node's events [default: USER at HOST]",
         ))
@@ -37,7 +32,8 @@ pub(super) fn run(matches: &ArgMatches) -> Result<ExitCode, RunError> {
     let by = author(matches);
     // An operator token may be valid for removing nodes, but not for listing them.
     let known = drive(async { Ok(lookup::node_names(&server).await.unwrap_or_default()) })?;
-    for given in matches.get_many::<String>("node").into_iter().flatten() {
+    let all = ["node", "more"].into_iter().filter_map(|name| matches.get_many::<String>(name));
+    for given in all.flatten() {
         let given = visible_name(given);
         let node = lookup::meant(&known, given.clone()).unwrap_or(given);
         drive(async { Ok(server.remove(&node, &by).await?) })?;

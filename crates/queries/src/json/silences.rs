@@ -94,6 +94,8 @@ pub struct NewSilence {
     pub is_reason_explicit: bool,
     /// How long it lasts, such as `2h`. At most 7 days. If `covers` only has ids, you can leave it
     /// out, and the silence lasts until their faults are over.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
     pub duration: Option<String>,
     /// When it starts, such as `22:00`, `tomorrow 06:00`, `+2h` or RFC 3339. Times without an offset
     /// are UTC. At most 31 days ahead. Default: now.
