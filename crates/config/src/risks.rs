@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use canary_core::reach::{Need, Rules};
-use canary_core::{NodeName, Record, Snapshot, one_line};
+use canary_core::{CheckEdit, CheckList, NodeName, Record, Snapshot};
 use canary_delivery::alerts::{AlertReceiver, receiver_label};
 use canary_insight::format::list;
 use canary_insight::silences::covers_node;
@@ -204,29 +204,20 @@ fn title(check: &CheckSetting) -> &str {
     check.check().title()
 }
 
-/// A check stays if it keeps its title, or if it's the only one that loses or gains its target.
 fn predecessors(old: &Entries, new: &Entries) -> BTreeMap<String, String> {
-    let [before, after] = [old, new].map(|file| BTreeSet::from_iter(checks(file).map(title)));
-    let kept = before.intersection(&after);
-    let mut predecessors = BTreeMap::from_iter(kept.map(|&of| (of.to_owned(), of.to_owned())));
-    let removed = titles_by_target(old, &after);
-    for (target, added) in titles_by_target(new, &before) {
-        if let ([new], Some([old])) = (&added[..], removed.get(target).map(Vec::as_slice)) {
-            predecessors.insert((*new).to_owned(), (*old).to_owned());
+    let [mut removed, after] = [old, new].map(|file| check_labels(&[], file).list());
+    let (mut predecessors, mut added) = (BTreeMap::new(), CheckList::new());
+    for (check, hidden) in after {
+        if removed.remove(&check).is_some() {
+            predecessors.insert(check.title().to_owned(), check.title().to_owned());
+        } else {
+            added.insert(check, hidden);
         }
     }
-    predecessors
-}
-
-fn titles_by_target<'a>(
-    file: &'a Entries,
-    except: &BTreeSet<&str>,
-) -> BTreeMap<&'a str, Vec<&'a str>> {
-    let mut by_target: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for check in checks(file).filter(|check| !except.contains(title(check))) {
-        by_target.entry(one_line::address(check.check().as_str())).or_default().push(title(check));
+    for CheckEdit { old, new } in CheckEdit::take_from(&mut removed, &mut added) {
+        predecessors.insert(new.title().to_owned(), old.title().to_owned());
     }
-    by_target
+    predecessors
 }
 
 /// The live nodes that no chain of required paths connects with this one.
