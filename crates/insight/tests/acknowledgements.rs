@@ -194,11 +194,26 @@ fn an_acknowledged_host_is_covered_until_it_is_back() {
 #[test]
 fn a_bot_that_has_never_seen_the_fault_waits_before_it_ends_an_acknowledgement() {
     let mut witness = Bot::new();
+    witness.lab.lose(2, Failure::Timeout);
+    witness.pass(60, &[]);
+    witness.acknowledge();
+    let mut bot = Bot::new();
+    bot.pass(60, &[("db", ALL)]);
+    bot.silences = witness.silences;
+    bot.pass(240, &[("db", ALL)]);
+    assert_eq!(acknowledged(&bot.silences).len(), 1);
+    bot.pass(180, &[("db", ALL)]);
+    assert_eq!(acknowledged(&bot.silences), [""; 0]);
+}
+
+#[test]
+fn a_restarted_bot_ends_the_acknowledgement_of_a_check_that_works_without_that_wait() {
+    let mut witness = Bot::new();
     witness.pass(60, &[("db", ALL)]);
     witness.acknowledge();
-    let mut bot = Bot { silences: witness.silences, ..Bot::new() };
-    bot.pass(240, &[]);
-    assert_eq!(acknowledged(&bot.silences), ["db"]);
-    bot.pass(180, &[]);
+    let mut bot = Bot::new();
+    bot.pass(60, &[]);
+    bot.silences = witness.silences;
+    bot.pass(20, &[]);
     assert_eq!(acknowledged(&bot.silences), [""; 0]);
 }

@@ -60,6 +60,9 @@ impl Recoveries {
             let mut has_fault = false;
             for (id, entry) in silences.lasting_entries(&silence) {
                 let mut due = before.get(&id).copied().unwrap_or(now + UNSEEN_MAX);
+                if due > now + QUIET_MIN && victims.works(entry, !diagnosed.is_empty()) {
+                    due = now + QUIET_MIN;
+                }
                 if diagnosed.iter().any(|victim| victims.is_fault_of(victim, entry)) {
                     due = now + QUIET_MIN;
                 } else if unrecovered.iter().any(|victim| victims.is_fault_of(victim, entry)) {

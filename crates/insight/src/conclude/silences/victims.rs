@@ -144,6 +144,26 @@ impl<'a> Victims<'a> {
         present.chain([&self.snapshot.me]).any(|node| group.nodes.contains(&node.name))
     }
 
+    /// Whether the outage that an entry has acknowledged is visibly over. A bot that has never seen
+    /// it needn't wait to be sure then.
+    pub(super) fn works(&self, entry: Entry<'_>, has_incidents: bool) -> bool {
+        if entry.severity != Some(Severity::Critical) || !self.snapshot.settled {
+            return false;
+        }
+        let mut results = Vec::new();
+        for (check, by) in &self.checks {
+            if self.snapshot.check_labels.matches(entry.name, check) {
+                results.extend(by.results.iter().filter(|(host, _)| entry.has_source(host)));
+            }
+        }
+        if !results.is_empty() {
+            return results.iter().all(|(_, result)| !result.state.is_failed());
+        }
+        // A node may be alive, and yet cut off from some of the others.
+        let member = entry.name.parse().ok().and_then(|name| self.snapshot.member(&name));
+        !has_incidents && member.is_some_and(|member| member.status == Status::Alive)
+    }
+
     /// Whether a victim still has the fault that an entry has acknowledged, or a worse one.
     pub(super) fn is_fault_of(&self, victim: &Victim, entry: Entry<'_>) -> bool {
         let is_named = match &victim.subject {
