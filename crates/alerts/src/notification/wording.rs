@@ -388,11 +388,13 @@ pub(crate) fn add_recovered(incident: &mut IncidentState, headline: &str, all: &
 /// Such as `a1`, `shop` or `the DNS server 10.0.0.2`.
 pub(crate) fn in_words(component: &Component) -> String {
     match component {
-        Component::Check { check, .. } => {
-            FailingService::new(std::slice::from_ref(check), ServiceSymptom::Down).name
-        }
+        Component::Check { check, .. } => check_in_words(check),
         other => other.to_string(),
     }
+}
+
+pub(crate) fn check_in_words(check: &ServiceCheck) -> String {
+    FailingService::new(std::slice::from_ref(check), ServiceSymptom::Down).name
 }
 
 /// Gives each host and check of an alert its own length.

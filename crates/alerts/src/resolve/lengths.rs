@@ -12,8 +12,9 @@ use canary_insight::IncidentState;
 use canary_insight::clock::{ClockStep, apart};
 
 use crate::ledger::alert::Alert;
-use crate::notification::wording::{add_lengths, add_milder, in_words};
+use crate::notification::wording::{add_lengths, add_milder, check_in_words, in_words};
 use crate::round::Round;
+use crate::types::component::Component;
 use crate::types::limits::{PEER_TIME_ERROR, SAME_FAULT_WITHIN};
 
 /// What this bot has seen of one alert's fault.
@@ -53,10 +54,22 @@ impl Lengths {
             if failure.goes_on() && failure.component.is_down() {
                 let (began, end) = (round.wall(failure.began), round.wall(failure.down.end));
                 self.reported_until = self.reported_until.max(Some(end));
-                let outage = self.outages.entry(in_words(&failure.component)).or_insert(began..end);
-                *outage = outage.start.min(began)..outage.end.max(end);
+                self.extend(&failure.component, began..end, round);
             }
         }
+    }
+
+    /// A renamed check has one outage, under its new name.
+    fn extend(&mut self, component: &Component, mut outage: Range<Wall>, round: &Round<'_>) {
+        let mut names = vec![in_words(component)];
+        if let Component::Check { check, .. } = component {
+            let earlier = round.snapshot.check_labels.earlier_forms(check);
+            names.extend(earlier.into_iter().map(check_in_words));
+        }
+        for known in names.iter().filter_map(|name| self.outages.remove(name)) {
+            outage = outage.start.min(known.start)..outage.end.max(known.end);
+        }
+        self.outages.insert(in_words(component), outage);
     }
 
     /// When the fault that the alert has reported began and ended.

@@ -7,7 +7,7 @@ use canary_core::{Failure, ServiceCheck};
 use canary_sim::HostId;
 use canary_sim::bots::Bots;
 
-use super::{Mesh, check, database, headlines};
+use super::{Mesh, check, database, headlines, texts};
 
 const HOSTS: &str = "a1 a2 a3 b1 b2";
 
@@ -145,4 +145,16 @@ fn a_slow_service_stays_slow_under_its_new_name_and_another_host_gets_its_own_ba
         mesh.edit(rollout, &[check(edited)]);
         assert_eq!(mesh.kinds_by_receiver(420), [expected], "{rollout:?} {edited}");
     }
+}
+
+#[test]
+fn a_resolution_counts_a_renamed_check_once() {
+    let mut mesh = Mesh::start(HOSTS, Bots::with_chat());
+    mesh.set_checks_failing(&[database(), orders()], Some(Failure::Refused));
+    assert_eq!(mesh.kinds_by_receiver(240), [[Opened]]);
+    mesh.edit(Rollout::AtOnce, &[orders()]);
+    assert!(mesh.pass(240).is_empty());
+    mesh.set_checks_failing(&[orders()], None);
+    let [end] = &texts(&mesh.pass(150))[..] else { panic!("not one end") };
+    assert!(!end.contains("Not all were down"), "{end}");
 }
