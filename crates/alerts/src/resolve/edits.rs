@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use canary_core::limits::SERVICE_CHECKS_LISTED_MAX;
 use canary_core::{ServiceCheck, Time};
 use canary_insight::limits::RESUMED_WITHIN;
 use canary_insight::{COUNTING_WINDOW, Course, Kind, Severity};
@@ -91,12 +92,36 @@ pub(crate) fn has_no_check_left(alert: &Alert, round: &Round<'_>) -> bool {
     })
 }
 
-/// Whether the alert must stay open, because a removed check may come back, or because the bots
-/// need more results before they can tell whether an edited one is still impaired.
+/// Whether the alert must stay open, because a removed check may come back, because a failed one has
+/// lost its nodes, or because the bots need more results before they can tell whether an edited one
+/// is still impaired.
 pub(crate) fn is_pending(alert: &Alert, round: &Round<'_>) -> bool {
     let now = round.now.time;
     removals(alert, round).any(|(_, since)| now.since(since) < REMOVED_AFTER)
         || successors(alert, round).any(|(_, since)| now.since(*since) < COUNTING_WINDOW)
+        || alert.is_outage && awaits_node(alert, round)
+}
+
+/// Whether a check of the alert is still in the settings, but no node is left to see it recover.
+fn awaits_node(alert: &Alert, round: &Round<'_>) -> bool {
+    let mut unmeasured = Vec::new();
+    for check in round.snapshot.check_labels.checks().filter(|of| alert.scope.has_check(of)) {
+        let all = Severity::ALL.into_iter().flat_map(|severity| ids(check, severity, round));
+        let covered = Vec::from_iter(all.filter(|id| alert.cover.covers(*id)));
+        let is_known = covered
+            .iter()
+            .any(|id| round.down.goes_on(*id) || round.down.repaired_at(*id).is_some());
+        if !covered.is_empty() && !is_known {
+            unmeasured.push(check);
+        }
+    }
+    if unmeasured.is_empty() {
+        return false;
+    }
+    let running = round.snapshot.checks();
+    // A full list leaves out checks that work.
+    running.len() < SERVICE_CHECKS_LISTED_MAX
+        && unmeasured.iter().any(|check| !running.contains_key(check))
 }
 
 /// Whether the alert is about nothing but checks that no member has had for long enough. It needn't

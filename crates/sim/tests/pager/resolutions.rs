@@ -1,11 +1,11 @@
 //! Resolved means that it works now, and names only what has recovered.
 
 use canary_alerts::MessageKind;
-use canary_core::{Failure, ServiceCheck};
+use canary_core::{Failure, Labels, ServiceCheck};
 use canary_sim::bots::{Bots, Condition};
 use canary_sim::{Effect, Impairment};
 
-use super::{Mesh, check, database, pager, texts};
+use super::{Mesh, check, database, headlines, pager, texts};
 
 fn ports(numbers: std::ops::RangeInclusive<u16>) -> Vec<ServiceCheck> {
     numbers.map(|port| check(&format!("tcp:10.0.0.9:{port}#name=db{port}"))).collect()
@@ -262,4 +262,19 @@ fn a_relapse_that_leaves_no_results_for_a_while_is_not_resolved() {
         ends.extend(mesh.pass(120));
         assert_eq!(texts(&ends), [""; 0], "seed {seed}");
     }
+}
+
+#[test]
+fn the_alert_of_a_check_stays_open_while_its_only_node_is_stopped() {
+    let mut mesh = Mesh::start("a1 a2 a3", Bots::with_chat()).with_checks(&[]);
+    let (runner, checks) = (mesh.host("a3"), [database()]);
+    mesh.world.set_checks(runner, checks.to_vec());
+    mesh.world.label_check(&checks[0], &Labels::default());
+    mesh.set_checks_failing(&checks, Some(Failure::Refused));
+    assert_eq!(headlines(&mesh.pass(90)), ["database is down"]);
+    mesh.bots.stop(&mut mesh.world, runner);
+    assert!(mesh.pass(720).iter().all(|message| message.alert.kind != MessageKind::Ended));
+    mesh.set_checks_failing(&checks, None);
+    mesh.repair("a3");
+    assert!(headlines(&mesh.pass(240)).contains(&"database is back up"));
 }
