@@ -29,6 +29,8 @@ use self::peers::{FaultState, Peer, Peers, read_alerts};
 use crate::types::limits::{ALERTS_MAX, KEEPERS, PEER_TIME_ERROR, TURNS_MAX};
 use crate::types::slot::Slot;
 
+/// Two copies of an alert whose times differ by less than this are about one notification.
+const SAME_SENDING_WITHIN: Duration = Duration::from_secs(3);
 /// How long a resolution stays in the rows. After that, it's only published if a bot has missed it.
 const RESOLUTION_PUBLISHED: Duration = Duration::from_secs(3600);
 /// How long a resolution is kept for such a bot. By default, a node that's off for longer is forgotten.
@@ -165,6 +167,11 @@ impl Ledger {
         let Some(Entry { alert, is_mine, .. }) = self.entries.get_mut(&key) else {
             return self.insert(key, copy);
         };
+        // A 0.6.0 bot credits the new form of a receiver with what the old one got.
+        let is_old_notification = copy.sent_at.since(alert.sent_at) < SAME_SENDING_WITHIN;
+        if alert.is_inherited() && copy.is_open && !copy.is_inherited() && is_old_notification {
+            return;
+        }
         let is_same_state = copy.is_open == alert.is_open;
         if copy.is_open && alert.is_open {
             alert.add_raises(&copy.raises);

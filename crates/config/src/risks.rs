@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use canary_core::reach::{Need, Rules};
-use canary_core::{CheckEdit, CheckList, NodeName, Record, Snapshot};
+use canary_core::{CheckEdit, CheckList, NodeName, Record, ServiceCheck, Snapshot};
 use canary_delivery::alerts::{AlertReceiver, receiver_label};
 use canary_insight::format::list;
+use canary_insight::rollout;
 use canary_insight::silences::covers_node;
 use canary_mesh_file::Document;
 use canary_net::Live;
@@ -34,6 +35,7 @@ impl Risks {
             risks.add("the file is empty, so it removes everything".to_owned(), ["everything"]);
         }
         risks.add_removed_receivers(&edit);
+        risks.add_edited_receivers(&edit);
         risks.add_removed_failures(&edit);
         risks.add_checks_without_nodes(&edit);
         risks.add_unmatched_names(&edit);
@@ -65,10 +67,25 @@ impl Risks {
         }
     }
 
+    fn add_edited_receivers(&mut self, edit: &Edit<'_>) {
+        let outdated = rollout::awaiting_upgrade(edit.snapshot);
+        for new in edit.new.receivers.iter().filter(|_| !outdated.is_empty()) {
+            let mut namesakes = edit.old.receivers.iter().filter(|old| has_same_name(old, new));
+            if namesakes.any(|old| !old.has_destination_of(new)) {
+                self.warnings.push(format!(
+                    "{} has changed, and 0.6.0 may end its open alerts too early; if it has any, \
+                     upgrade {} first",
+                    receiver_label(new),
+                    list(&outdated)
+                ));
+            }
+        }
+    }
+
     fn add_removed_failures(&mut self, edit: &Edit<'_>) {
         let mut failing = edit.snapshot.checks();
         failing.retain(|_, by| by.results.iter().any(|(_, result)| result.state.is_failed()));
-        let failing = BTreeSet::from_iter(failing.keys().map(|check| check.title()));
+        let failing = BTreeSet::from_iter(failing.keys().map(ServiceCheck::title));
         let mut removed = BTreeSet::from_iter(checks(&edit.old).map(title));
         for kept in edit.predecessors.values() {
             removed.remove(kept.as_str());
