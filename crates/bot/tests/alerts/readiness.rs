@@ -254,15 +254,18 @@ fn a_delivery_that_fails_is_known_to_every_bot_until_one_works() {
 }
 
 #[test]
-fn only_a_bot_that_stops_for_a_restart_is_expected_by_one_that_starts_later() {
+fn a_bot_that_starts_later_expects_a_restarting_bot_but_not_a_removed_package() {
     let (runtime, data) = (Directory::new(), Directory::new());
     let operator = data.write("operator-token", "the-token-of-an-operator");
     let mut plans = plans(3);
     plans[0].add(&["--data-dir", &data.path("data"), "--operator-token-file", &operator]);
     let mut service = bot_command();
     service.env("RUNTIME_DIRECTORY", &runtime.0);
-    let mut bots = [plans[0].start(), plans[1].start(), plans[2].start_by(service)];
+    let (mut package, package_runtime) = (bot_command(), Directory::new());
+    package.env("RUNTIME_DIRECTORY", &package_runtime.0);
+    let mut bots = [plans[0].start(), plans[1].start_by(package), plans[2].start_by(service)];
     crate::support::settle(&bots);
+    std::fs::create_dir(package_runtime.path("removed")).unwrap();
     std::fs::create_dir(runtime.path("returning")).unwrap();
     // The first bot gets both goodbyes directly. One that another bot passes on lacks the mark of a
     // restart, which then arrives with the next row of that bot.

@@ -22,7 +22,8 @@ use std::time::Duration;
 use canary_core::limits::SILENCES_BYTES_MAX;
 use canary_core::{NodeName, Now, Snapshot, Time, Topic, Wall, is_invisible, joiners, stable_hash};
 
-pub use self::marker::{ActiveSilences, EVERYTHING, SilenceMarker, covers_node, covers_service};
+pub use self::entries::{EVERYTHING, covers_node};
+pub use self::marker::{ActiveSilences, SilenceMarker, covers_service};
 
 /// The longest silence. One that is forgotten must not hide faults for long.
 pub const LENGTH_MAX: Duration = Duration::from_secs(7 * 24 * 3600);

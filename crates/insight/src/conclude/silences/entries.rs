@@ -11,9 +11,11 @@
 
 use canary_core::Record;
 
-use super::{Silence, covers_node};
+use super::Silence;
 use crate::types::incident::{Kind, PathSymptom, Severity};
 
+/// Covers the whole mesh.
+pub const EVERYTHING: &str = "*";
 const SEVERITY: &str = "severity<=";
 const PROBLEM: &str = "problem<=";
 const FROM: &str = "from<=";
@@ -21,6 +23,13 @@ const FROM: &str = "from<=";
 pub(super) const UNTIL_RECOVERY: &str = "until<=recovery";
 /// The problem of all faults of a node's paths, because one often turns into another.
 const PATHS: &str = "paths";
+
+/// Whether one entry of a silence covers a node.
+pub fn covers_node(entry: &str, node: &Record) -> bool {
+    let label = entry.split_once('=');
+    let has_label = label.is_some_and(|(key, value)| node.labels.value(key) == Some(value));
+    entry == EVERYTHING || entry == node.name.as_str() || has_label
+}
 
 /// What is wrong with a node or a check, and how badly.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -9,7 +9,7 @@ use canary_core::{
     CheckedBy, NodeName, Now, Record, Row, ServiceCheck, Snapshot, Target, Wall, addresses,
 };
 
-use super::entries::Fault;
+use super::entries::{EVERYTHING, Fault, covers_node};
 use super::{KEPT_MAX, Silence};
 use crate::find::service_check::is_called;
 use crate::model::limits::{CHECK_ATTEMPT, RESOLVING_HOSTS_MAX};
@@ -18,17 +18,8 @@ use crate::types::clock::wall;
 use crate::types::incident::{Course, Culprit, Group, Id, IncidentState, Kind, Severity};
 use crate::wording::silences as wording;
 
-/// Covers the whole mesh.
-pub const EVERYTHING: &str = "*";
 /// No incident stays open for longer after the last sign of its fault.
 const LINGERS_MAX: Duration = Duration::from_secs(3600);
-
-/// Whether one entry of a silence covers a node.
-pub fn covers_node(entry: &str, node: &Record) -> bool {
-    let label = entry.split_once('=');
-    let has_label = label.is_some_and(|(key, value)| node.labels.value(key) == Some(value));
-    entry == EVERYTHING || entry == node.name.as_str() || has_label
-}
 
 /// Whether the entries of a silence name a check, or the nodes on which its service runs now.
 pub fn covers_service(entries: &[String], check: &ServiceCheck, snapshot: &Snapshot) -> bool {
