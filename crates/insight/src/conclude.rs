@@ -7,4 +7,5 @@ pub(crate) mod reboots;
 pub mod rollout;
 pub mod setup;
 pub mod silences;
+pub mod storage;
 pub(crate) mod verdict;

@@ -58,7 +58,7 @@ mod track;
 mod types;
 mod wording;
 
-pub use conclude::{absence, declared, rollout, setup, silences};
+pub use conclude::{absence, declared, rollout, setup, silences, storage};
 pub use find::unassigned::Assignments;
 pub use find::{cluster, links, pulse, reach, restarts, roll, service_check};
 pub use insight::Insight;

@@ -8,7 +8,8 @@ use axum::extract::rejection::JsonRejection;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use canary_core::MemberView;
-use canary_insight::rollout::{self, Lag, RevisionEntry, Stamp, Storage};
+use canary_insight::rollout::{self, Lag, RevisionEntry, Stamp};
+use canary_insight::storage::Storage;
 use canary_queries::json::{MeshFile, NewRevision, NodeBehind, RevisionChanges, Rollout};
 use http::StatusCode;
 

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use canary_core::{NodeName, Row, Snapshot};
 
-use super::setup::SettingsEntry;
 pub use crate::types::facts::setup::Lag;
 pub use crate::types::revision::{KeyId, NAMED_MAX, RevisionEntry, Stamp};
 
@@ -24,44 +23,6 @@ pub fn newest(snapshot: &Snapshot) -> Option<Stamp> {
     let latest =
         by_signer.into_iter().max_by_key(|((is_trusted, _), of)| (*is_trusted, of.signed_at));
     latest.map(|(_, stamp)| stamp)
-}
-
-/// Where the mesh keeps a revision, from the least safe to the safest.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Storage {
-    /// No bot that runs it has a data directory.
-    Memory,
-    /// Some have, but none of them has managed to write it.
-    Failing,
-    /// It would survive a restart of all bots.
-    Disk,
-}
-
-impl Storage {
-    /// The safest place that this bot or a live node has for a revision.
-    pub fn of(wanted: Stamp, snapshot: &Snapshot) -> Self {
-        let rows = snapshot.present().filter_map(|member| member.row.as_ref());
-        let places = rows.chain(&snapshot.own_row).filter_map(|row| Self::of_node(wanted, row));
-        places.max().unwrap_or(Self::Failing)
-    }
-
-    fn of_node(wanted: Stamp, row: &Row) -> Option<Self> {
-        let entry = RevisionEntry::of(row).filter(|entry| entry.stamp == Some(wanted))?;
-        Some(match SettingsEntry::of(row) {
-            _ if !entry.is_unstored => Self::Disk,
-            Some(settings) if settings.lacks_directory => Self::Memory,
-            _ => Self::Failing,
-        })
-    }
-
-    /// The lower-case name, as in APIs.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Memory => "memory",
-            Self::Failing => "failing",
-            Self::Disk => "disk",
-        }
-    }
 }
 
 /// The live nodes that still run the last release. Whatever has to wait until the whole mesh is

@@ -10,7 +10,8 @@ use canary_client::{AskError, Client};
 use canary_config::last_release;
 use canary_core::MeshName;
 use canary_insight::format::{count, list_up_to};
-use canary_insight::rollout::{Lag, Storage, is_last_release};
+use canary_insight::rollout::{Lag, is_last_release};
+use canary_insight::storage::Storage;
 use canary_mesh_file::{AdminKey, Document, Header, Revision};
 use canary_queries::json::{
     self, EntryChange, MeshFile, NewRevision, NodeBehind, RevisionChanges, Rollout,
