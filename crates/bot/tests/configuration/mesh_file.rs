@@ -461,7 +461,6 @@ fn entries_move_into_the_file_during_an_outage_without_a_second_page() {
         mesh.configure(bot, &only_key);
         eventually!(SOON, || in_force(&mesh.bots[bot])["local_text"] == "");
     }
-    secrets.write("key", "another-key-of-the-pager");
     mesh.apply(&(check("db", CLOSED) + &receiver.replace("oncall", "on-call")), &[]);
     mesh.bots.iter_mut().for_each(Bot::kill);
     mesh.bots = mesh.bots.iter().map(|bot| bot.plan.start()).collect();
