@@ -34,6 +34,7 @@ use self::lists::{RESTARTS_FILE, RestartList, SILENCES_FILE, STOPS_FILE, Silence
 use self::windows::{Window, Windows};
 use crate::audit::overview::AlertOverview;
 use crate::audit::victims::Faults;
+use crate::delivery::forms;
 use crate::delivery::outbox::Receiver;
 use crate::delivery::sender::{Answer, Request};
 use crate::delivery::watchdog::{Watchdog, WatchdogCall, WatchdogState};
@@ -79,11 +80,17 @@ impl Monitor {
         }
     }
 
+    /// Adds one of the previous run's [`Self::former_receivers`], before any files are restored.
+    /// Returns its number, unless it's in the settings again or there's no room.
+    pub fn add_former_receiver(&mut self, receiver: Receiver) -> Option<usize> {
+        self.alerts.add_former(receiver)
+    }
+
     /// The names of the files that the monitor stores.
     pub fn files(&self) -> Vec<String> {
         let first = [SILENCES_FILE, RESTARTS_FILE, BASELINE_LOSS_FILE, BASELINES_FILE];
         // The fuzzer's corpus refers to files by position, so new ones go at the end.
-        let last = [CHECK_EDITS_FILE, STOPS_FILE].map(str::to_owned);
+        let last = [CHECK_EDITS_FILE, STOPS_FILE, forms::FILE].map(str::to_owned);
         first.map(str::to_owned).into_iter().chain(self.alerts.files()).chain(last).collect()
     }
 
@@ -206,6 +213,12 @@ impl Monitor {
     /// ended.
     pub fn set_receivers(&mut self, receivers: &[Receiver]) -> Vec<usize> {
         self.alerts.set_receivers(receivers, &mut self.outputs)
+    }
+
+    /// The removed receivers that may still get requests, with their numbers. The driver stores
+    /// them, because the monitor has neither their addresses nor their secrets.
+    pub fn former_receivers(&self) -> impl Iterator<Item = (usize, &Receiver)> {
+        self.alerts.removed().map(|outbox| (outbox.number, &outbox.receiver))
     }
 
     /// Whether the receiver with this number may still get requests.

@@ -2,10 +2,11 @@
 
 use canary_core::{Now, RowEntry, SentAlerts, Snapshot, Time, Topic};
 use canary_insight::setup::DeliveryFailure;
-use canary_insight::{Assessment, DeliveryEntry, IncidentState, Latest, Output};
+use canary_insight::{Assessment, DeliveryEntry, IncidentState, Latest, Output, ReceiverEdit};
 
 use crate::audit::journal::{self, Journal};
 use crate::audit::overview::AlertOverview;
+use crate::delivery::forms::{self, Forms};
 use crate::delivery::outbox::{Outbox, Receiver};
 use crate::delivery::sender::{Answer, Request};
 use crate::down::{Down, Inputs};
@@ -49,6 +50,7 @@ pub(crate) struct Alerts {
     pub(crate) outboxes: Vec<Outbox>,
     /// The receivers in the settings.
     configured: Vec<Receiver>,
+    forms: Forms,
     next_number: usize,
     pub(crate) down: Down,
     list: ReceiverList,
@@ -89,7 +91,9 @@ impl Alerts {
             });
             outbox.update(receiver.clone());
             if is_new && let Some(old) = old_form(receiver, &mut before) {
-                outbox.succeed(old);
+                outbox.scheduler.inherit(&mut old.scheduler);
+                let edit = ReceiverEdit { old: old.receiver.identity, new: receiver.identity };
+                self.forms.edits.insert(edit);
             }
             self.outboxes.push(outbox);
         }
@@ -100,6 +104,24 @@ impl Alerts {
         self.outboxes.extend(before.into_iter().take(RECEIVERS_MAX - receivers.len()));
         self.arrange(&layout, outputs);
         numbers
+    }
+
+    /// Adds a receiver that the previous run had removed, and returns its number.
+    pub(crate) fn add_former(&mut self, receiver: Receiver) -> Option<usize> {
+        let is_known = self.outboxes.iter().any(|of| of.receiver.identity == receiver.identity);
+        if is_known || self.outboxes.len() >= RECEIVERS_MAX {
+            return None;
+        }
+        let (layout, number) = (self.layout(), self.next_number);
+        self.next_number += 1;
+        self.outboxes.push(Outbox::new(number, receiver));
+        self.outboxes[self.configured.len()..].sort_by_key(|removed| removed.receiver.identity);
+        self.arrange(&layout, &mut Vec::new());
+        Some(number)
+    }
+
+    pub(crate) fn removed(&self) -> impl Iterator<Item = &Outbox> {
+        self.outboxes.iter().filter(|outbox| outbox.is_removed())
     }
 
     pub(crate) fn has_receiver(&self, number: usize) -> bool {
@@ -170,7 +192,7 @@ impl Alerts {
 
 impl Alerts {
     pub(crate) fn files(&self) -> impl Iterator<Item = String> {
-        let ledgers = self.outboxes.iter().flat_map(|outbox| outbox.receiver.ledger_files());
+        let ledgers = self.outboxes.iter().flat_map(Outbox::own_files);
         ledgers.chain([journal::FILE, mesh_id::FILE].map(str::to_owned))
     }
 
@@ -185,6 +207,9 @@ impl Alerts {
         }
         if name == mesh_id::FILE {
             return self.mesh_id.restore(text).is_some();
+        }
+        if name == forms::FILE {
+            return self.forms.restore(text).is_some();
         }
         let mut is_whole = true;
         for outbox in self.outboxes.iter_mut().filter(|of| of.has_file(name)) {
@@ -211,7 +236,7 @@ impl Alerts {
         let position = self.outboxes.iter().position(|outbox| outbox.number == receiver)?;
         let (earlier, rest) = self.outboxes.split_at_mut(position);
         let (outbox, later) = rest.split_first_mut()?;
-        let others = other_receivers(outbox, earlier.iter().chain(&*later));
+        let others = other_receivers(outbox, earlier.iter().chain(&*later), &self.forms);
         self.down.update(inputs);
         outbox.next_request(inputs, &self.down, &others, &self.mesh_id)
     }
@@ -252,6 +277,8 @@ impl Alerts {
             }
         }
         self.forget_finished(outputs);
+        let removed = Vec::from_iter(self.removed().map(|outbox| outbox.receiver.identity));
+        outputs.extend(self.forms.exchange(&removed, snapshot));
         self.journal.exchange(snapshot, now, outputs);
         for outbox in &mut self.outboxes {
             for record in self.journal.delivered_to(outbox.key) {
@@ -318,8 +345,11 @@ impl Alerts {
     }
 
     fn delivery_entry(&self, now: Time) -> DeliveryEntry {
-        let mut entry =
-            DeliveryEntry { is_overdue: self.is_overdue(now), ..DeliveryEntry::default() };
+        let mut entry = DeliveryEntry {
+            is_overdue: self.is_overdue(now),
+            edits: self.forms.edits.clone(),
+            ..DeliveryEntry::default()
+        };
         for Outbox { sender, scheduler, .. } in &self.outboxes {
             // A receiver is often removed because it no longer works.
             let failure = sender.failure.filter(|_| !scheduler.slot.is_removed);
@@ -346,14 +376,18 @@ fn old_form<'a>(new: &Receiver, removed: &'a mut [Outbox]) -> Option<&'a mut Out
 fn other_receivers<'a>(
     own: &Outbox,
     outboxes: impl Iterator<Item = &'a Outbox>,
+    forms: &Forms,
 ) -> OtherReceivers<'a> {
     let mut others = OtherReceivers::default();
+    let later = forms.with_later([own.receiver.identity]);
     for outbox in outboxes {
-        others.all.push(&outbox.scheduler.ledger);
-        let is_similar = outbox.is_form_of(own) || outbox.receiver.server == own.receiver.server;
-        if is_similar && !outbox.is_removed() {
-            others.similar.push(&outbox.scheduler.ledger);
-            others.has_successor |= outbox.is_form_of(own);
+        let Outbox { receiver, scheduler, .. } = outbox;
+        others.all.push(&scheduler.ledger);
+        let is_successor =
+            later.contains(&receiver.identity) || receiver.has_name_of(&own.receiver);
+        if !outbox.is_removed() && (is_successor || receiver.server == own.receiver.server) {
+            others.similar.push(&scheduler.ledger);
+            others.has_successor |= is_successor;
         }
     }
     others

@@ -159,6 +159,11 @@ impl AlertScheduler {
                 .any(|alert| alert.is_open || self.now.wall.since(alert.sent_at) < REMOVED_AFTER)
     }
 
+    /// Notes when the bot starts. If the receiver has been removed, its waits begin again.
+    pub(crate) fn resume(&mut self, now: Now) {
+        (self.now, self.configured_at, self.needed_at) = (now, now.time, now.time);
+    }
+
     /// Restores the alerts from the previous run.
     pub(crate) fn restore(&mut self, alerts: Vec<Alert>, now: Now) {
         self.ledger = Ledger::new(self.slot);

@@ -10,7 +10,7 @@ use canary_api::{
     Config, Content, DetailFuture, FileReview, HistoryConfig, HistoryState, MeshFileSource,
     Messages, NetworkSource, Removing, Source, Storing, Transport, Unstored,
 };
-use canary_core::{MemberView, NodeName, NotRemoved, Snapshot};
+use canary_core::{MemberView, NodeName, NotRemoved, Secret, Snapshot};
 use canary_delivery::AlertSource;
 use canary_history::{Cell, Extent, Selection, StoredEvent, Summary, Wanted};
 use canary_insight::networks::silences_in;
@@ -273,6 +273,14 @@ impl HistorySource for ReaderSource {
 impl AlertSource for ReaderSource {
     fn set_receivers(&self, receivers: &[Receiver]) -> Vec<usize> {
         self.explained.driver.call(|monitor, _| monitor.set_receivers(receivers))
+    }
+
+    fn take_former_receivers(&self) -> Vec<(usize, Secret)> {
+        canary_net::lock(&self.explained.driver.former).take_restored()
+    }
+
+    fn store_former_receivers(&self, lines: Vec<Secret>) {
+        canary_net::lock(&self.explained.driver.former).store(lines);
     }
 
     fn set_windows(&self, windows: Vec<Window>) {

@@ -1,6 +1,7 @@
 //! Lets the monitor of one bot observe its snapshots, and logs each incident once.
 
 mod driver;
+mod former_receivers;
 mod reports;
 
 use std::collections::BTreeMap;

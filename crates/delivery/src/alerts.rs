@@ -10,6 +10,7 @@ mod alertmanager;
 pub mod audience;
 mod chat;
 mod delivery;
+pub mod former;
 mod mail;
 mod markup;
 mod message;

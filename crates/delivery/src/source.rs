@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use canary_alerts::{Answer, Receiver, Request, WatchdogState, Window};
-use canary_core::Record;
+use canary_core::{Record, Secret};
 use canary_insight::setup::DeliveryFailure;
 use canary_queries::MeshSource;
 use canary_rpc::messages::exposition::MetricFamily;
@@ -14,6 +14,15 @@ pub trait AlertSource: MeshSource {
     fn set_receivers(&self, receivers: &[Receiver]) -> Vec<usize> {
         (0..receivers.len()).collect()
     }
+
+    /// The removed receivers that the previous run has left, each with its number and its stored
+    /// line. Only the first call returns them.
+    fn take_former_receivers(&self) -> Vec<(usize, Secret)> {
+        Vec::new()
+    }
+
+    /// Stores the lines of the removed receivers that still have alerts to end.
+    fn store_former_receivers(&self, _lines: Vec<Secret>) {}
 
     /// See [`canary_alerts::Monitor::set_windows`].
     fn set_windows(&self, _windows: Vec<Window>) {}

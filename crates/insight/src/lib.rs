@@ -72,7 +72,7 @@ pub use types::assessment::{
     Assessment, DependentCheck, NetworkState, NetworkView, WaitingFinding,
 };
 pub use types::clock;
-pub use types::deliveries::DeliveryEntry;
+pub use types::deliveries::{DeliveryEntry, ReceiverEdit};
 pub use types::facts::Hold;
 pub use types::facts::coverage::{Coverage, Sight};
 pub use types::finding::{check_outage_id, outage_id};

@@ -96,11 +96,16 @@ impl Bots {
         });
         let (pagers, receivers) = self.receivers_of(host);
         let mut monitor = Monitor::new(&receivers);
+        let mut routes = BTreeMap::from_iter(pagers.into_iter().enumerate());
         if let Some(directory) = self.directories.get(&host) {
+            for (pager, receiver) in &directory.former {
+                let route = Route { pager: *pager, identity: receiver.identity };
+                routes.extend(monitor.add_former_receiver(receiver.clone()).map(|of| (of, route)));
+            }
             directory.restore(&mut monitor, snapshot.now);
         }
         let mut bot = Bot::new(host, monitor, Observer::new(networks.collect()), world);
-        bot.pagers = pagers.into_iter().enumerate().collect();
+        bot.pagers = routes;
         bot.finds_nothing = self.find_nothing;
         bot.stores.clone_from(&self.stores);
         self.running.insert(host, bot);

@@ -110,8 +110,6 @@ fn file_name(id: u64) -> String {
 pub(crate) struct Outbox {
     /// The number by which the driver knows it.
     pub(crate) number: usize,
-    /// The number of the receiver's first form, which all its later ones share.
-    pub(crate) origin: usize,
     pub(crate) receiver: Receiver,
     /// See [`NotificationRecord::receiver`].
     pub(crate) key: u64,
@@ -160,7 +158,6 @@ impl Outbox {
     pub(crate) fn new(number: usize, receiver: Receiver) -> Self {
         Self {
             number,
-            origin: number,
             key: receiver.id,
             finished: Vec::new(),
             scheduler: AlertScheduler::with_slot(Slot::default(), receiver.filter, receiver.kind),
@@ -179,17 +176,6 @@ impl Outbox {
             self.stored = Latest::default();
         }
         self.receiver = receiver;
-    }
-
-    /// Continues where an `old` form of the receiver left off.
-    pub(crate) fn succeed(&mut self, old: &mut Self) {
-        self.origin = old.origin;
-        self.scheduler.inherit(&mut old.scheduler);
-    }
-
-    /// Whether it's a form of the same receiver, however many edits apart.
-    pub(crate) fn is_form_of(&self, other: &Self) -> bool {
-        self.origin == other.origin || self.receiver.has_name_of(&other.receiver)
     }
 
     /// Gives it its place among this bot's receivers.
@@ -222,8 +208,16 @@ impl Outbox {
         }
     }
 
+    /// The files that it reads. A removed receiver's other one may be its successor's by now.
+    pub(crate) fn own_files(&self) -> Vec<String> {
+        match self.is_removed() {
+            true => vec![file_name(self.receiver.identity)],
+            false => self.receiver.ledger_files(),
+        }
+    }
+
     pub(crate) fn has_file(&self, name: &str) -> bool {
-        !self.is_removed() && self.receiver.ledger_files().iter().any(|own| own == name)
+        self.own_files().iter().any(|own| own == name)
     }
 
     pub(crate) fn is_removed(&self) -> bool {
@@ -246,7 +240,7 @@ impl Outbox {
     pub(crate) fn restore(&mut self, text: &str, now: Now) -> Option<()> {
         let file = LedgerFile::read(text)?;
         self.sender.set_failure(self.sender.failure.or(file.failure), now.time);
-        self.scheduler.now = now;
+        self.scheduler.resume(now);
         self.scheduler.add_stored(file.alerts, now.time);
         // A ledger with two names is written again, because one of them may be missing.
         if self.receiver.identity == self.receiver.file_id {

@@ -471,6 +471,34 @@ fn entries_move_into_the_file_during_an_outage_without_a_second_page() {
 }
 
 #[test]
+fn an_edited_receiver_gets_the_open_alert_and_both_forms_get_its_end_even_after_a_restart() {
+    let _turn = beside_others();
+    let (mut mesh, old, new) = (Mesh::trusting(1), Webhook::start(), Webhook::start());
+    let database = plans(1).remove(0);
+    let file = |pager: &Webhook| {
+        let url = format!("http://{}/hush-path", pager.address);
+        check("db", &format!("tcp:{}", database.target()))
+            + &format!("[[receiver]]\nname = 'oncall'\nurl = '{url}'\nwait = '5s'\n")
+    };
+    mesh.apply(&file(&old), &[]);
+    eventually!(secs(90), || old.texts().len() == 1);
+    mesh.apply(&file(&new), &[]);
+    eventually!(secs(60), || new.texts().len() == 1);
+
+    let stored = mesh.directory.0.join("bot-00/former-receivers.secret");
+    assert_eq!(stored.metadata().unwrap().permissions().mode() & 0o777, 0o600);
+    mesh.bots[0].kill();
+    mesh.bots[0] = mesh.bots[0].plan.start();
+    mesh.await_output(0, &["incidents"], "db");
+    let _repaired = std::net::TcpListener::bind(database.target()).unwrap();
+    for pager in [&old, &new] {
+        let is_resolved = || pager.texts().last().is_some_and(|text| text.contains("Resolved"));
+        eventually!(secs(180), is_resolved, "{:#?}", pager.texts());
+    }
+    eventually!(secs(120), || std::fs::read_to_string(&stored).unwrap().is_empty());
+}
+
+#[test]
 fn apply_refuses_plain_http_and_a_mesh_without_tls_except_on_loopback() {
     let _turn = beside_others();
     let Some(lab) = Lab::build(1) else { return };

@@ -12,6 +12,7 @@ use canary_insight::{NetworkSetting, Observation, Observer, Output};
 use canary_net::clock;
 use canary_node::Reader;
 
+use super::former_receivers::FormerReceivers;
 use crate::networks::Additional;
 use crate::small_files::SmallFiles;
 
@@ -21,6 +22,7 @@ pub(crate) struct Driver {
     reader: Reader,
     pub(crate) additional: Vec<Additional>,
     pub(crate) files: SmallFiles,
+    pub(crate) former: Mutex<FormerReceivers>,
     state: Mutex<State>,
 }
 
@@ -40,6 +42,7 @@ impl Driver {
         let files = SmallFiles::new(config.content.history.directory.as_deref());
         let receivers = receiver_settings(config.destinations.get().receivers.as_ref());
         let mut monitor = Monitor::new(&receivers);
+        let former = Mutex::new(FormerReceivers::restore(&files, &mut monitor));
         let now = clock::now();
         let mut shared_files = BTreeMap::new();
         for name in monitor.files() {
@@ -66,7 +69,7 @@ impl Driver {
             }
         }
         let state = State { monitor, unpublished: Vec::new(), shared_files, is_stopped: false };
-        Self { reader, additional, files, state: Mutex::new(state) }
+        Self { reader, additional, files, former, state: Mutex::new(state) }
     }
 
     pub(super) fn new_observer(&self) -> Observer {

@@ -9,6 +9,7 @@ use futures_util::future::OptionFuture;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
+use super::former;
 use super::receiver::{AlertReceiver, receiver_label, receiver_name, receiver_settings};
 use super::watchdog::Watchdog;
 use crate::source::AlertSource;
@@ -86,16 +87,23 @@ impl Receivers {
             known.place = None;
         }
         let mut new = Vec::new();
-        let Some(all) = &settings.receivers else { return new };
-        for (number, receiver) in numbers.into_iter().zip(all.in_order()) {
-            let place = all.all().position(|other| std::ptr::eq(other, receiver));
-            if numbered
-                .insert(number, Numbered { receiver: Arc::new(receiver.clone()), place })
-                .is_none()
-            {
-                new.push(number);
+        for (number, line) in source.take_former_receivers() {
+            let Some(receiver) = former::read(line.reveal()) else { continue };
+            let tls = settings.receivers.as_ref().map(|first| first.tls.clone());
+            let receiver = Arc::new(receiver.trusting(tls.unwrap_or_default()));
+            numbered.insert(number, Numbered { receiver, place: None });
+            new.push(number);
+        }
+        if let Some(all) = &settings.receivers {
+            for (number, receiver) in numbers.into_iter().zip(all.in_order()) {
+                let place = all.all().position(|other| std::ptr::eq(other, receiver));
+                let receiver = Arc::new(receiver.clone());
+                if numbered.insert(number, Numbered { receiver, place }).is_none() {
+                    new.push(number);
+                }
             }
         }
+        store_former(&numbered, source);
         new
     }
 
@@ -104,6 +112,7 @@ impl Receivers {
         let mut numbered = lock(&self.numbered);
         if numbered.get(&number)?.place.is_none() && !source.has_receiver(number) {
             numbered.remove(&number);
+            store_former(&numbered, source);
         }
         numbered.get(&number).cloned()
     }
@@ -131,6 +140,16 @@ impl Receivers {
         }
         names
     }
+}
+
+fn store_former(all: &BTreeMap<usize, Numbered>, source: &dyn AlertSource) {
+    let mut lines = Vec::new();
+    for (number, Numbered { receiver, place }) in all {
+        if place.is_none() && source.has_receiver(*number) {
+            lines.push(former::line(receiver));
+        }
+    }
+    source.store_former_receivers(lines);
 }
 
 fn has_successor(old: &Numbered, all: &BTreeMap<usize, Numbered>) -> bool {

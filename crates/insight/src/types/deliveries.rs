@@ -12,6 +12,23 @@ use crate::types::incident::Id;
 /// A bot that claims to wait for a receiver for longer than this has stopped publishing.
 const WAITING_MAX: Duration = Duration::from_secs(150);
 
+/// One form of a receiver that has replaced another, each by its identity.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[allow(missing_docs, reason = "the names say it")]
+pub struct ReceiverEdit {
+    pub old: u64,
+    pub new: u64,
+}
+
+impl ReceiverEdit {
+    /// Enough to edit every receiver four times during one outage.
+    pub const COUNT_MAX: usize = 64;
+
+    fn read(reader: &mut Reader<'_>) -> Option<Self> {
+        Some(Self { old: reader.varint().ok()?, new: reader.varint().ok()? })
+    }
+}
+
 /// The state of the deliveries of one bot.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeliveryEntry {
@@ -32,6 +49,8 @@ pub struct DeliveryEntry {
     pub removed: u16,
     /// When each of the `failures` happened.
     pub failed_at: BTreeMap<u8, Time>,
+    /// What has become of the `removed` receivers, if they were only edited.
+    pub edits: BTreeSet<ReceiverEdit>,
 }
 
 impl DeliveryEntry {
@@ -71,6 +90,10 @@ impl DeliveryEntry {
             for at in self.failed_at.values() {
                 put_varint(&mut packed, now.since(*at).as_secs());
             }
+            for edit in self.edits.iter().filter(|_| self.removed != 0) {
+                put_varint(&mut packed, edit.old);
+                put_varint(&mut packed, edit.new);
+            }
         }
         RowEntry::new(Topic::Deliveries, packed)
     }
@@ -99,6 +122,8 @@ impl DeliveryEntry {
         let ages = std::iter::from_fn(|| reader.varint().ok().map(Duration::from_secs));
         let times = ages.map(|before| now.back(age.saturating_add(before)));
         let failed_at = failures.keys().copied().zip(times).collect();
+        let edits = std::iter::from_fn(|| ReceiverEdit::read(&mut reader));
+        let edits = edits.take(ReceiverEdit::COUNT_MAX).collect();
         Some(Self {
             failure,
             waiting,
@@ -108,6 +133,7 @@ impl DeliveryEntry {
             blocked,
             removed,
             failed_at,
+            edits,
         })
     }
 }

@@ -193,6 +193,11 @@ impl Bot {
         now: Now,
         mut directory: Option<&mut DataDirectory>,
     ) {
+        if let Some(directory) = &mut directory {
+            let former = self.monitor.former_receivers();
+            directory.former =
+                former.map(|(number, of)| (self.pagers[&number].pager, of.clone())).collect();
+        }
         for output in self.monitor.take_outputs(now) {
             match output {
                 Output::Entry { entry, is_urgent } => {

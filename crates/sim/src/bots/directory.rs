@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use canary_alerts::Monitor;
+use canary_alerts::{Monitor, Receiver};
 use canary_core::{MemberList, Now, Snapshot, Wall};
 use canary_history::Members;
 use canary_insight::{Assessment, Id};
@@ -17,6 +17,8 @@ const FOUND_AGAIN_WITHIN: Duration = Duration::from_secs(60);
 #[derive(Debug, Default)]
 pub(super) struct DataDirectory {
     pub(super) files: BTreeMap<String, String>,
+    /// The removed receivers that still have alerts to end, each with the index of its pager.
+    pub(super) former: Vec<(usize, Receiver)>,
     /// By the name of the network, which is `None` for the main one.
     histories: BTreeMap<Option<String>, History>,
 }

@@ -102,6 +102,39 @@ fn a_new_destination_that_is_down_gets_the_alert_after_a_restart_of_all_bots() {
 }
 
 #[test]
+fn the_old_destination_gets_its_resolution_after_a_restart_of_all_bots() {
+    for edited in [form("oncall", 1, 1, 7), form("renamed", 1, 2, 0)] {
+        let mut mesh = alerted(1);
+        mesh.edit_receiver(0, 1, edited.clone());
+        assert_eq!(mesh.kinds_by_receiver(60), [vec![], vec![Opened]], "{edited:?}");
+        mesh.restart();
+        assert_eq!(mesh.kinds_by_receiver(1000), [[], []], "{edited:?}");
+        mesh.set_database(None);
+        assert_eq!(mesh.kinds_by_receiver(300), [[Ended], [Ended]], "{edited:?}");
+    }
+}
+
+#[test]
+fn a_bot_that_skips_a_revision_learns_from_the_others_that_the_receiver_was_only_edited() {
+    let mut mesh = alerted(1);
+    for (edited, hosts) in [(form("oncall", 2, 2, 0), &ALL[..1]), (form("renamed", 2, 3, 0), ALL)] {
+        mesh.bots.pagers[1].form = edited;
+        for host in hosts.iter().copied().map(HostId) {
+            mesh.bots.pagers[0].not_configured.insert(host);
+            mesh.bots.pagers[1].not_configured.remove(&host);
+            mesh.bots.reload(host);
+        }
+        mesh.pass(5);
+    }
+    mesh.restart();
+    mesh.pass(300);
+    assert!(mesh.bots.pagers.iter().all(Pager::has_open_alert));
+    mesh.set_database(None);
+    mesh.pass(300);
+    assert!(!mesh.bots.pagers.iter().any(Pager::has_open_alert));
+}
+
+#[test]
 fn an_edit_that_is_undone_repeats_nothing() {
     for (seed, gap) in (1..).zip(GAPS) {
         let mut mesh = alerted(seed);
