@@ -34,6 +34,15 @@ impl Revision {
         form.map_or_else(|| service.check(), |form| service.edited(form.names, form.targets))
     }
 
+    /// Whether any check or receiver has lost both its name and its address since an `earlier` one.
+    fn replaces_any_of(&self, earlier: &Self) -> bool {
+        let mut checks = self.checks.values().zip(earlier.checks.values());
+        let mut receivers = self.receivers.values().zip(earlier.receivers.values());
+        checks.any(|(new, old)| new.names != old.names && new.targets != old.targets)
+            || receivers
+                .any(|((_, new), (_, old))| new.name != old.name && new.server != old.server)
+    }
+
     fn form_of(&self, pager: usize) -> Option<&Form> {
         self.receivers.values().find(|(own, _)| *own == pager).map(|(_, form)| form)
     }
@@ -106,8 +115,15 @@ impl Rollout {
     }
 
     /// Gives the latest revision to one of these hosts, and returns it.
+    ///
+    /// A host that has missed a revision may take two edits for a removal. `config apply` asks about
+    /// that, so the operator uses another host.
     pub(super) fn apply(&mut self, hosts: &[usize]) -> Option<usize> {
-        let host = *self.rng.choice(hosts)?;
+        let (drawn, latest) = (self.rng.choice(hosts)?, self.revisions.last()?);
+        let mut candidates = [drawn].into_iter().chain(hosts);
+        let found =
+            candidates.find(|of| !latest.replaces_any_of(&self.revisions[self.stored[**of]]));
+        let host = *found.unwrap_or(drawn);
         self.stored[host] = self.revisions.len() - 1;
         Some(host)
     }
