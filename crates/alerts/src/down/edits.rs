@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use canary_core::{CheckTarget, CheckedBy, Kept, NodeName, Record, ServiceCheck, Snapshot, Time};
 use canary_insight::Severity;
 use canary_insight::limits::{CHECKS_READ, REOPENED_WITHIN};
+use canary_insight::rollout::awaiting_upgrade;
 
 use super::checks::zone;
 use crate::types::component::ComponentId;
@@ -63,7 +64,10 @@ impl Followed {
         let in_its_place = similar.filter(|(other, by)| {
             !self.siblings.contains(other) && hosts(by).any(|host| dropped.contains_key(&host.name))
         });
-        let in_its_place = in_its_place.map(|(other, _)| other);
+        // A row doesn't show a check's query, so two targets may only look alike.
+        let in_its_place = in_its_place.map(|(other, _)| other).filter(|other| {
+            Kept::between(check, other) == Some(Kept::Name) || !awaiting_upgrade(main).is_empty()
+        });
         let mut later = main.check_labels.later_forms(check).into_iter();
         let successor = later
             .find(|form| !dropped.is_empty() && all.contains_key(form))
