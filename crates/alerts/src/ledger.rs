@@ -167,11 +167,6 @@ impl Ledger {
         let Some(Entry { alert, is_mine, .. }) = self.entries.get_mut(&key) else {
             return self.insert(key, copy);
         };
-        // A 0.6.0 bot credits the new form of a receiver with what the old one got.
-        let is_old_notification = copy.sent_at.since(alert.sent_at) < SAME_SENDING_WITHIN;
-        if alert.is_inherited() && copy.is_open && !copy.is_inherited() && is_old_notification {
-            return;
-        }
         let is_same_state = copy.is_open == alert.is_open;
         if copy.is_open && alert.is_open {
             alert.add_raises(&copy.raises);
@@ -271,9 +266,18 @@ impl Ledger {
         let mut copies = Vec::new();
         for (state, copy) in read_alerts(peer.packed, peer.position, peer.packed_at) {
             copies.push(CopySummary::new(state, &copy));
-            self.merge(copy);
+            // A 0.6.0 bot credits the new form of a receiver with what the old one got.
+            if !(peer.is_last_release && self.has_only_inherited(&copy)) {
+                self.merge(copy);
+            }
         }
         MergedRow { digest, copies }
+    }
+
+    /// Whether a copy records a notification that went to the receiver's old form.
+    fn has_only_inherited(&self, copy: &Alert) -> bool {
+        let inherited = self.alert(copy.id).filter(|alert| alert.is_inherited() && copy.is_open);
+        inherited.is_some_and(|alert| copy.sent_at.since(alert.sent_at) < SAME_SENDING_WITHIN)
     }
 
     /// Merges the alerts that a peer has only in its legacy list.

@@ -3,6 +3,7 @@
 use canary_core::{
     NodeName, Now, Reader, Row, SentAlert, SentAlerts, Snapshot, Topic, Wall, stable_hash,
 };
+use canary_insight::rollout::is_last_release;
 use canary_insight::{DeliveryEntry, Id, packed};
 
 use super::alert::Alert;
@@ -104,6 +105,7 @@ pub(crate) struct Peer<'a> {
     /// receivers too, or fewer, because its ids then have other bits replaced.
     pub(crate) legacy_list: Vec<SentAlert>,
     pub(crate) delivery: DeliveryEntry,
+    pub(crate) is_last_release: bool,
 }
 
 impl<'a> Peer<'a> {
@@ -126,6 +128,7 @@ impl<'a> Peer<'a> {
             packed_at: now.wall.back(age),
             legacy_list,
             delivery,
+            is_last_release: row.frame().release().is_some_and(|of| is_last_release(of.as_str())),
         })
     }
 }
