@@ -151,11 +151,14 @@ impl Rollout {
         bots: &mut Bots,
     ) {
         let revision = &self.revisions[self.stored[host]];
-        for service in company.device_services() {
-            world.label_check(&revision.check(service), &team::labels(service));
-        }
+        let services = company.device_services();
+        world
+            .set_file_checks(HostId(host), services.iter().map(|of| revision.check(*of)).collect());
         let checks = company.services_of(host).into_iter().map(|service| revision.check(service));
         world.set_checks(HostId(host), checks.collect());
+        for service in services {
+            world.label_check(&revision.check(service), &team::labels(service));
+        }
         let oldest = self.stored.iter().copied().min().unwrap_or_default();
         let (unused, in_use) = self.revisions.split_at(oldest);
         for (number, pager) in bots.pagers.iter_mut().enumerate() {

@@ -35,6 +35,8 @@ const BAD_GATEWAY: u16 = 502;
 pub(super) struct Services {
     checks: BTreeMap<HostId, Vec<ServiceCheck>>,
     labels: BTreeMap<ServiceCheck, Labels>,
+    /// The labelled checks in each host's revision of the mesh file, if revisions are simulated.
+    files: BTreeMap<HostId, Vec<ServiceCheck>>,
     faults: BTreeMap<(HostId, ServiceCheck), Failure>,
     /// The servers that take another time than [`ANSWER_TIME`].
     answer_times: BTreeMap<ServiceCheck, Duration>,
@@ -59,6 +61,11 @@ impl World {
         self.give_labels_to_all();
     }
 
+    /// Limits the labelled checks that a host knows of, from its next [`Self::set_checks`] on.
+    pub(crate) fn set_file_checks(&mut self, id: HostId, checks: Vec<ServiceCheck>) {
+        self.services.files.insert(id, checks);
+    }
+
     fn give_labels_to_all(&mut self) {
         for host in Vec::from_iter(self.running()) {
             self.give_labels(host);
@@ -68,7 +75,7 @@ impl World {
     /// A bot's settings have its own checks. Like a mesh file, they also have the labelled checks of
     /// other hosts, unless those are other forms of its own.
     fn give_labels(&mut self, id: HostId) {
-        let Services { checks, labels, .. } = &self.services;
+        let Services { checks, labels, files, .. } = &self.services;
         let own = checks.get(&id).map_or(&[][..], Vec::as_slice);
         let mut known = CheckLabels::default();
         for check in own.iter().filter(|check| check.kind().target() != CheckTarget::Discovered) {
@@ -77,7 +84,8 @@ impl World {
         for (check, labels) in labels {
             let is_other_form = own.iter().any(|other| Kept::between(check, other).is_some());
             let is_run = checks.values().any(|all| all.contains(check));
-            if own.contains(check) || is_run && !is_other_form {
+            let is_in_file = files.get(&id).map(|file| file.contains(check));
+            if own.contains(check) || is_in_file.unwrap_or(is_run && !is_other_form) {
                 known.add(check, labels);
             }
         }
