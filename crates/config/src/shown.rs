@@ -10,10 +10,7 @@ use crate::variables;
 /// Stands for a secret that was written out in the file.
 pub(crate) const HIDDEN: &str = "(hidden)";
 /// The fixed parts of the usual webhooks' paths. Any other text in such a path may be its secret.
-const PUBLIC_WORDS: [&str; 12] = [
-    "alerts", "api", "bot", "hook", "hooks", "ping", "push", "services", "v1", "v2", "webhook",
-    "webhooks",
-];
+const PUBLIC_WORDS: &str = "alert alerts api bot chat heartbeat hook hooks ping push services v1 v2 watchdog webhook webhooks";
 
 /// A variable may be a secret, but everybody sees a check's URL, and what its content lacks. So a
 /// check gets the option `hide` for the parts that came from a variable.
@@ -54,7 +51,7 @@ pub(crate) fn address(subject: Subject, entry: &Entry) -> String {
     let values = query.split('&').map(|pair| pair.split_once('=').map_or(pair, |(_, value)| value));
     let mut words = variables::words_beside(path);
     let may_be_secret = match variables::has_any(path) {
-        true => words.any(|word| !PUBLIC_WORDS.contains(&word)),
+        true => words.any(|word| PUBLIC_WORDS.split(' ').all(|public| public != word)),
         false => words.next().is_some(),
     };
     if may_be_secret && has_secret_path(subject, entry, path) {
