@@ -463,7 +463,6 @@ pub(crate) fn clear_notes(incident: &mut IncidentState) {
 pub(crate) fn describe_earlier_outage(incident: &mut IncidentState) -> String {
     let headline = "An earlier outage has ended".to_owned();
     incident.checks.clear();
-    incident.culprit = Culprit::unknown();
     incident.text = IncidentText { summary: format!("{headline}."), ..IncidentText::default() };
     headline
 }

@@ -54,7 +54,12 @@ pub(crate) fn compose(
     match &alert.summary {
         _ if own.recovered.is_empty() && own.has_rest => {
             end.members.clear();
-            end.past_headline = Some(describe_earlier_outage(Arc::make_mut(&mut end.incident)));
+            let incident = Arc::make_mut(&mut end.incident);
+            end.past_headline = Some(describe_earlier_outage(incident));
+            // Programs would read that as its recovery.
+            if was_down(incident) {
+                incident.culprit = Culprit::unknown();
+            }
         }
         Some(summary) if own.recovered.is_empty() || own.fit(summary, alert, round) => {
             end.past_headline = Some(summary.headline.clone());
